@@ -172,7 +172,8 @@ class _Handler(BaseHTTPRequestHandler):
             return self._refuse(404, "The model does not exist.")
         if "tools" in request or "response_format" in request:
             return self._refuse(400, "This engine has no tools and no JSON schemas.")
-        if options.mode == "errors" and random.random() < options.error_share:  # noqa: S311
+        is_affected = options.mode == "errors" and options.error_word in prompt
+        if is_affected and random.random() < options.error_share:  # noqa: S311
             return self._refuse(500, "The engine failed.")
         reason = "abort"
         self.server.metrics.add(_RUNNING)
@@ -240,6 +241,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--itl", type=float, default=0.015, help="seconds for each further token")
     parser.add_argument("--slowdown", type=float, default=3)
     parser.add_argument("--error-share", type=float, default=0.05)
+    parser.add_argument("--error-word", default="", help="only prompts with this word fail")
     return parser.parse_args(arguments)
 
 

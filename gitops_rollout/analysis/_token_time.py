@@ -4,9 +4,10 @@ Without a histogram or a count of requests, the measure is the mean, and the evi
 of time in which an answer ended.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 
+from gitops_rollout.analysis._early_pass import may_rely_on_load_test
 from gitops_rollout.analysis.low_traffic import _describe_wait
 from gitops_rollout.analysis.preset_check import grid_before, grid_since_warmup
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
@@ -72,11 +73,26 @@ def evaluate_token_time(check: Check, source: MetricSource, soak: Soak, query: Q
         limit, measured = _find_limit(check, own, stable)
         if breach := _judge_breach(own, check.minimum or 0, limit, measured):
             return breach
-    if not is_over:
+    is_clear = _is_clear(check, soak, own, stable)
+    if not is_over and not is_clear and not soak.has_ended_early:
         return Finding(Answer.UNKNOWN, f"{measured}; the soak has not ended", is_measuring=True)
     if check.max_ratio and stable and soak.stable_serves and not any(stable.counts.scraped):
         return report_no_baseline(metric)
-    return _judge_evidence(check, soak, own, stable, measured)
+    finding = _judge_evidence(
+        check, replace(soak, has_ended_early=True) if is_clear else soak, own, stable, measured
+    )
+    return replace(finding, is_clear=is_clear and finding.answer is Answer.YES)
+
+
+def _is_clear(check: Check, soak: Soak, own: _Generation, stable: _Generation | None) -> bool:
+    """Return whether every slice is within the limits, and there are enough or the service is quiet."""
+    limit = _find_limit(check, own, stable)[0] if own.times else inf
+    if not all((check.minimum or 0) <= time <= limit for time in own.times):
+        return False
+    if own.busy_slices >= _ENOUGH:
+        return soak.may_be_clear(check)
+    is_quiet = stable is not None and (stable.busy_slices < _ENOUGH or not soak.is_last)
+    return is_quiet and may_rely_on_load_test(check, soak)
 
 
 def _read(source: MetricSource, grid: TimeGrid, query: Query) -> _Generation:

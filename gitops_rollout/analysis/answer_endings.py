@@ -46,7 +46,9 @@ class _Lengths(NamedTuple):
 def judge_lengths(candidate: Counts, stable: Counts, ratio: float) -> Finding:
     """Compare the mean tokens of an answer. Longer ones are no fault if the engine shows that they end."""
     if not any(stable.growth_of(CounterRole.ANSWER_TOKENS)):
-        return Finding(Answer.YES, "lengths not compared, because stable counts no generated tokens")
+        return Finding(
+            Answer.YES, "lengths not compared, because stable counts no generated tokens", is_clear=True
+        )
     if CounterRole.ANSWER_TOKENS not in candidate.by_role:
         return Finding(Answer.UNKNOWN, "the candidate has no metric for the length of its answers")
     own = _measure(candidate)
@@ -54,7 +56,7 @@ def judge_lengths(candidate: Counts, stable: Counts, ratio: float) -> Finding:
     description = f"mean length {own.mean:.0f} tokens (stable {usual.mean:.0f})"
     is_longer = own.mean > ratio * usual.mean and CounterRole.BAD not in candidate.by_role
     if not is_longer and ratio * own.mean >= usual.mean:
-        return Finding(Answer.YES, description)
+        return Finding(Answer.YES, description, is_clear=True)
     # A sample that has missed the rare long answers underestimates its variance, so the larger one counts.
     error = sqrt(max(own.variance, usual.variance) * (1 / own.answers + 1 / usual.answers))
     if own.answers < MIN_REQUESTS or sum(map(bool, stable.total)) < _MIN_SLICES:

@@ -105,7 +105,7 @@ def _compare_means(work: EqualWork, ratio: float) -> Comparison:
         baseline += "" if work.concurrent else " before this step"
         return f"mean {own.mean_latency:.3g} s (stable {baseline}, limit {ratio * expected:.3g} s)"
 
-    return Comparison(Tally(shares, log.requests), Limit(_MEAN_SHARE), describe)
+    return Comparison(Tally(shares, log.requests), Limit(_MEAN_SHARE, is_mean=True), describe)
 
 
 def _has_exact_means(work: EqualWork) -> bool:
@@ -174,6 +174,14 @@ def count_cold_slices(work: EqualWork, deadline: int) -> int:
 
 def has_lost_cache(work: EqualWork, source: MetricSource) -> bool:
     """Return whether the candidate has had no cache hit, although it should have had many."""
+    return (
+        lacks_cache_hits(work, source)
+        and work.candidate.whole.requests * work.lowest_hit_rate >= _MISSING_HITS
+    )
+
+
+def lacks_cache_hits(work: EqualWork, source: MetricSource) -> bool:
+    """Return whether stable's cache is useful, and the candidate has had no hit so far."""
     own = work.candidate.whole
     # SGLang creates its counter of hits with the first one.
     counter = CounterRole.PROMPT_TOKENS if source.engine is Engine.SGLANG else CounterRole.CACHED_TOKENS
@@ -181,7 +189,6 @@ def has_lost_cache(work: EqualWork, source: MetricSource) -> bool:
         counter in work.candidate.counts.by_role
         and not own.cached_tokens
         and _steady_hit_rate(work.stable) >= _USEFUL_HIT_RATE
-        and own.requests * work.lowest_hit_rate >= _MISSING_HITS
     )
 
 

@@ -4,6 +4,8 @@ has ended.
 
 from functools import cache
 
+from gitops_rollout.analysis._early_pass import pass_without_waiting
+from gitops_rollout.analysis._pooled_errors import find_pooled_failure
 from gitops_rollout.analysis._token_time import evaluate_token_time
 from gitops_rollout.analysis.custom_check import evaluate_query
 from gitops_rollout.analysis.low_traffic import (
@@ -29,6 +31,9 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
         return _evaluate(check, source, soak, query)
     query = _remember_results(without_probe_requests(query, soak))
     finding = _evaluate(check, source, soak, query)
+    if soak.is_sequential and finding.answer is not Answer.NO and not finding.is_clear:
+        failure = find_pooled_failure(check, source, soak, query)
+        finding = failure or pass_without_waiting(check, source, soak, query, finding)
     if finding.answer is not Answer.UNKNOWN or soak.ready is None or not soak.weighted:
         return finding
     if soak.now < soak.ends_at(check):

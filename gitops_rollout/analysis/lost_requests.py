@@ -14,7 +14,7 @@ Every `start` and `end` is a number of slices.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate, pairwise
 from math import copysign, log, sqrt
 from operator import add
@@ -86,6 +86,7 @@ def judge_lost_requests(
         stable is None and soak.stable_serves and bool(sides.stable and not any(sides.stable.scraped))
     )
     usual_floor = max(LOST_TOLERANCE if is_concurrent else 2 * LOST_TOLERANCE, check.maximum or 0)
+    yield from _await_long_requests(in_flight, grid, rules)
     has_first_tokens = CounterRole.REQUESTS in (stable or candidate).by_role
     for label, advice, shares, backlog in (
         ("refused requests (4xx)", "check the served model's name and limits", _refused, None),
@@ -124,11 +125,18 @@ def judge_lost_requests(
             yield Finding(Answer.UNKNOWN, f"{described}; stable has no metrics; run `gitops-rollout doctor`")
         elif rules.is_small_sample:
             # A slight excess is left to a later step, which has more requests.
-            yield test.judge_small_sample(end, described, Z_DOUBT * (2 if 0 < soak.weight < 100 else 1))
+            finding = test.judge_small_sample(end, described, Z_DOUBT * (2 if 0 < soak.weight < 100 else 1))
+            yield replace(finding, is_clear=finding.answer is Answer.YES and test.is_clear(end))
         elif floor >= _WITHOUT_BASELINE or test.has_passed(end):
-            yield Finding(Answer.YES, described)
+            yield Finding(Answer.YES, described, is_clear=test.is_clear(end))
         else:
             yield Finding(Answer.UNKNOWN, f"{described}; {FEW_REQUESTS_REMARK}", is_measuring=True)
+
+
+def _await_long_requests(backlog: "_Backlog | None", grid: TimeGrid, rules: Rules) -> Iterator[Finding]:
+    """Keep a soak from ending before the longer requests have, which may be the ones that fail."""
+    if rules.may_be_clear and backlog and grid.slice_count < _SLOWER * backlog.duration:
+        yield Finding(Answer.YES, "its longer requests have yet to end", is_clear=False)
 
 
 def _choose_baseline(sides: Sides) -> tuple[Counts | None, bool]:
@@ -266,6 +274,15 @@ class _Comparison:
             if excess < clear_excess and _z_score(own, other, clear_excess) <= -_Z_PASS * sqrt(dispersion):
                 return True
         return False
+
+    def is_clear(self, end: int) -> bool:
+        """Return whether a share that passes is also low enough to pass early."""
+        own = self.estimate(end)
+        score = _z_score(own, self._baseline(0, end), min(USUAL_MISTAKES, self.least_tolerance))
+        if self.rules.is_small_sample:
+            return score < Z_DOUBT
+        stuck = self.backlog.likely_stuck(end) if self.backlog else 0
+        return score < 0 and stuck <= max(1, LOST_TOLERANCE * own[1])
 
     def judge_small_sample(self, end: int, described: str, doubt: float) -> Finding:
         """Pass unless the requests suggest an excess. One or two may be mistakes, or long answers."""

@@ -11,6 +11,7 @@ must have completed the requests that were due.
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import compress
 
 from gitops_rollout.analysis.lost_requests import read_requests
 from gitops_rollout.analysis.preset_check import SLICE_SECONDS, grid_before, grid_since_warmup
@@ -44,21 +45,25 @@ _GAUGES = (
 
 
 def without_probe_requests(query: Query, soak: Soak) -> Query:
-    """Ignore the requests during repeated probes, which on a quiet service outnumber those of its users."""
+    """Ignore the requests during load tests and repeated probes, which may outnumber those of users."""
 
     def run(promql: str, moments: Sequence[datetime]) -> Sequence[Series]:
         step = (moments[1] - moments[0]).total_seconds() if len(moments) > 1 else SLICE_SECONDS
+        hidden = {at for at in map(datetime.timestamp, moments) if _is_in_probe(soak, at, step)}
         result = []
         for series in query(promql, moments):
-            spans = () if series.labels.get("part") in _GAUGES else soak.probe_spans
-            samples = tuple(
-                (at, 0 if any(start < at < end + step for start, end in spans) else value)
-                for at, value in series.samples
-            )
-            result.append(replace(series, samples=samples))
+            if hidden and series.labels.get("part") not in _GAUGES:
+                samples = tuple((at, 0 if at in hidden else value) for at, value in series.samples)
+                result.append(replace(series, samples=samples))
+            else:
+                result.append(series)
         return result
 
     return run if soak.probe_spans else query
+
+
+def _is_in_probe(soak: Soak, slice_end: float, step: float) -> bool:
+    return any(start < slice_end < end + step for start, end in soak.probe_spans)
 
 
 def forecast_low_traffic(
@@ -71,21 +76,30 @@ def forecast_low_traffic(
         )
         if not any(own.scraped):
             return undecided  # its metric is missing
-    grid = grid_before(soak.now, soak)
-    candidate = read_requests(check, soak.subject, grid, query)
-    stable = read_requests(check, soak.subject.stable, grid, query)
-    slices = sum(map(max, candidate.scraped, stable.scraped))
-    if not slices or (soak.stable_serves and not stable.scraped[-1]):
+    rate, is_scraped_now = _forecast_rate(check, soak, grid_before(soak.now, soak), query)
+    if rate is None:
         return undecided
-    rate = (sum(candidate.answered) + sum(stable.answered)) / (slices * grid.step)
-    expected = round(rate * soak.length * (soak.weight / 100 or soak.replica_share))
+    expected = round(rate * soak.length)
     needed = _USUAL_REQUESTS if check.min_requests is None else max(1, check.min_requests)
     if expected >= needed:
         return undecided
     forecast = f"low traffic: expect about {plural(expected, 'request')} in this soak, too few for a verdict"
-    description = f"{undecided}; {forecast}; {_describe_wait(check, soak, expected)}"
-    is_measuring = undecided.is_measuring or candidate.scraped[-1]
+    wait = _describe_wait(check, soak, expected) or "it waits for more"
+    description = f"{undecided}; {forecast}; {wait}"
+    is_measuring = undecided.is_measuring or is_scraped_now
     return replace(undecided, description=description, is_measuring=is_measuring, lacks_requests=True)
+
+
+def _forecast_rate(check: Check, soak: Soak, grid: TimeGrid, query: Query) -> tuple[float | None, bool]:
+    """Return the requests a second that the candidate can expect, if known, and whether it is scraped."""
+    candidate = read_requests(check, soak.subject, grid, query)
+    stable = read_requests(check, soak.subject.stable, grid, query)
+    scraped = compress(grid.ends, map(max, candidate.scraped, stable.scraped))
+    slices = sum(not _is_in_probe(soak, end, grid.step) for end in scraped)
+    if not slices or (soak.stable_serves and not stable.scraped[-1]):
+        return None, False
+    rate = (sum(candidate.answered) + sum(stable.answered)) / (slices * grid.step)
+    return rate * (soak.weight / 100 or soak.replica_share), candidate.scraped[-1]
 
 
 def judge_low_traffic(
@@ -126,6 +140,7 @@ def judge_low_traffic(
         is_measuring=True,
         lacks_requests=True,
         requests=requests,
+        is_clear=sample.is_clear and not wait,
     )
 
 
@@ -154,6 +169,8 @@ def _describe_wait(check: Check, soak: Soak, requests: int) -> str:
         return "it waits for more; send some, write lowTraffic: Pass, or promote with --skip-soak"
     if not requests and not soak.has_probe:
         return "without a probe it waits for one answer; send a request, or promote with --skip-soak"
+    if soak.has_ended_early:
+        return ""
     end = soak.ends_at(check) + min(2 * soak.length, _LONGEST_EXTENSION)
     if soak.now < (soak.ends_at(check) if soak.was_extended and soak.is_partial else end):
         return f"it collects requests until {format_timestamp(datetime.fromtimestamp(end, UTC))} at most"

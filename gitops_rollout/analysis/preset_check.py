@@ -16,7 +16,7 @@ when requests stop finishing. A Dynamo model without ready workers fails `errors
 lost worker.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
@@ -35,6 +35,7 @@ from gitops_rollout.analysis.comparisons import (
     count_cold_slices,
     describe_work,
     has_lost_cache,
+    lacks_cache_hits,
 )
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.lost_requests import Sides, judge_lost_requests
@@ -122,6 +123,8 @@ def _build_rules(check: Check, soak: Soak, grid: TimeGrid) -> Rules:
         expects_traffic=soak.weighted,
         history_truncated=truncated,
         is_small_sample=soak.small_sample is not None,
+        may_be_clear=soak.may_be_clear(check),
+        is_last=soak.is_last,
     )
 
 
@@ -149,10 +152,14 @@ class _Evaluation:
             findings.append(Finding(Answer.YES, "not judged: this step gives the candidate no traffic"))
         elif self._has_no_later_tokens:
             findings.append(
-                Finding(Answer.YES, "not compared: both revisions serve, but report no second token")
+                Finding(
+                    Answer.YES,
+                    "not compared: both revisions serve, but report no second token",
+                    is_clear=True,
+                )
             )
         elif self._has_few_requests and self._candidate.scraped[-1]:
-            findings.append(Finding(Answer.YES, "nothing was measured"))
+            findings.append(Finding(Answer.YES, "nothing was measured", is_clear=True))
         elif any(self._candidate.scraped):
             findings.append(Finding(Answer.UNKNOWN, "the candidate has served no request"))
         else:
@@ -166,6 +173,8 @@ class _Evaluation:
             is_measuring=all(finding.is_measuring for finding in deciding),
             fails_most_requests=any(finding.fails_most_requests for finding in deciding),
             lacks_requests=all(finding.lacks_requests for finding in deciding),
+            is_clear=self.soak.is_sequential and all(finding.is_clear for finding in findings),
+            requests=round(sum(self._candidate.total)),
             missing_metric=max(finding.missing_metric for finding in deciding),
         )
 
@@ -283,7 +292,10 @@ class _Evaluation:
             start = max(
                 start, idle_slices + self.soak.warmup(self.check) // self.grid.step if idle_slices else 0
             )
-        verdict = Judge(tally, self._candidate.scraped, limit, self.rules).decide(start)
+        judge = Judge(tally, self._candidate.scraped, limit, self.rules)
+        verdict = judge.decide(start)
+        if self.soak.is_sequential and verdict.answer is Answer.YES and judge.is_clear():
+            return verdict._replace(remark="", is_clear=True)
         within_limit = tally.share() <= limit.allowed_share(0, self.grid.slice_count)
         if verdict.answer is Answer.UNKNOWN and self._needs_no_requests and within_limit:
             return verdict._replace(answer=Answer.YES, remark="this step needs no more requests")
@@ -300,6 +312,7 @@ class _Evaluation:
             "; ".join(filter(None, parts)),
             is_measuring=is_measuring,
             lacks_requests=verdict.lacks_requests,
+            is_clear=verdict.is_clear,
             fails_most_requests=self.preset is Preset.ERRORS
             and verdict.answer is Answer.NO
             and tally.share(verdict.start, verdict.end) > MOST,
@@ -364,12 +377,14 @@ class _Evaluation:
     def _judge_answers(self, stable: Counts, ratio: float) -> Iterator[Finding]:
         endings = compare_endings(self._candidate, stable, ratio, is_concurrent=self._stable_baseline[1])
         findings = [*map(self._compare, endings)] or [self._require_requests("no finish reasons")]
-        yield min(findings, key=lambda finding: _WORST_FIRST.index(finding.answer))
+        yield _pick_worst(findings)
         if self.rules.soak_slices is not None:
             lengths = judge_lengths(self._candidate, stable, ratio)
             # Short answers end first, so the mean of a young soak is too low.
             if lengths.answer is Answer.YES or self.grid.slice_count >= self.rules.soak_slices:
                 yield lengths
+            elif self.soak.is_sequential:
+                yield Finding(Answer.UNKNOWN, "the lengths differ so far; still soaking", is_measuring=True)
 
     def _judge_latency(self, stable: Counts, ratio: float) -> Iterator[Finding]:
         """Compare a latency with stable's at equal work."""
@@ -396,7 +411,14 @@ class _Evaluation:
             for comparison in compare_latencies(work, ratio, tolerated_share(self.preset))
         ]
         # They measure the same thing in different ways, so one is enough to show.
-        yield min(findings, key=lambda finding: _WORST_FIRST.index(finding.answer))
+        worst = _pick_worst(findings)
+        is_cold = (
+            self.preset is Preset.TTFT
+            and worst.is_clear
+            and not self._has_few_requests
+            and lacks_cache_hits(work, self.source)
+        )
+        yield replace(worst, is_clear=False) if is_cold else worst
 
     def _compare(self, comparison: Comparison, note: str = "", cold_slices: int = 0) -> Finding:
         """Judge a comparison with stable. If it does not pass, judge it again without the `cold_slices`."""
@@ -446,13 +468,22 @@ class _Evaluation:
 
     def _judge_lost_requests(self) -> Iterator[Finding]:
         """Judge the requests that get no answer although the engine counts no failure."""
-        if self.preset is not Preset.ERRORS or self.soak.ready is None:
+        is_in_round = self.soak.began is not None and self.soak.first_soak is not None
+        if self.preset is not Preset.ERRORS or (self.soak.ready is None and not is_in_round):
             return
         sides = Sides(
             self._candidate, self._stable_now, lambda: self._stable_before, self._grid_before_step.step
         )
-        yield from judge_lost_requests(self.check, self.soak, self.grid, self.rules, sides)
+        lost = judge_lost_requests(self.check, self.soak, self.grid, self.rules, sides)
+        if self.soak.ready is None:  # earlier replicas serve while a round's load
+            yield from (finding for finding in lost if finding.answer is Answer.NO)
+            return
+        yield from lost
         yield from judge_silence(self.check, self.soak, self.grid, self._candidate, self._stable_now)
+
+
+def _pick_worst(findings: Iterable[Finding]) -> Finding:
+    return min(findings, key=lambda finding: (_WORST_FIRST.index(finding.answer), finding.is_clear))
 
 
 def _is_spread(counts: Counts | None) -> bool:

@@ -8,6 +8,9 @@ or longer while its evidence is inconclusive. Its verdict holds until a later ro
 a passed check takes far stronger evidence, so a gate can stay open for days without collecting false alarms.
 A sustained, overwhelming excess ends a round at once ("fail fast").
 
+Under `soak: Auto`, a check is *clear* once the requests of this step rule out a regression. The planner then
+ends the soak. Earlier steps do not count towards that, because each puts another load on the candidate.
+
 Evidence is a z-score from the binomial likelihood ratio. Failures come in bursts, so the score is discounted
 by the variation between ten blocks of time (the dispersion). In a comparison with the stable revision, each
 block has its own limit, which cancels out incidents that hit both revisions at once.
@@ -31,6 +34,8 @@ MOST = 0.5
 """A candidate that fails more than this share of its requests does not count as capacity in an abort."""
 _Z_PASS, _Z_FAIL, _Z_OVERWHELMING = 3.2, 2.8, 5.0
 """The z-scores that are needed to pass, to fail, and to fail fast or overturn a pass."""
+_Z_CLEAR = 2.5
+"""The z-score that lets a step pass early, if a later step will judge the candidate again."""
 Z_DOUBT = 1.0
 """The z-score from which an excess keeps a small sample from passing."""
 _Z_DOUBT_SINGLE = 2.5
@@ -79,6 +84,8 @@ class Limit:
     """Stable was measured in the same slices as the candidate."""
     margin: float = 0
     """A share that is allowed on top of stable's. Only a significant excess over both fails."""
+    is_mean: bool = False
+    """The share stands for a mean latency, for which even a small excess is a regression."""
 
     def allowed_share(self, start: int, end: int) -> float:
         """Return the allowed share for a range of slices."""
@@ -120,6 +127,8 @@ class Rules:
     """
     is_small_sample: bool = False
     """Whether to judge all slices as one round, however few requests they have."""
+    may_be_clear: bool = False
+    is_last: bool = False
 
 
 class Judgement(NamedTuple):
@@ -133,6 +142,7 @@ class Judgement(NamedTuple):
     """Whether it is undecided because scrapes or finished requests have stopped."""
     lacks_requests: bool = False
     """Whether a small sample is undecided because chance could explain its excess."""
+    is_clear: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,6 +198,35 @@ class Judge:
             )
         return verdict
 
+    def is_clear(self) -> bool:
+        """Return whether all slices together rule out a regression, and none seems to be starting."""
+        end = len(self.scraped)
+        bad, total = self.tally.count()
+        if self.rules.is_small_sample:
+            return bad <= total * self.limit.allowed_share(0, end) + _EPSILON
+        if (
+            not self.rules.may_be_clear
+            or round(total) < self._required_requests
+            or self._find_gap(0, end, end)
+        ):
+            return False
+        allowed, dispersion = self._compare_blocks(0, end)
+        if allowed >= 1 - _EPSILON:
+            return True
+        if bad > total * allowed or self.tally.share(end // 2, end) > self.limit.allowed_share(end // 2, end):
+            return False
+        requests = total / max(min(dispersion, _PASS_DISPERSION), self.limit.uncertainty(0, end, total))
+        worse = min(self._share_to_rule_out(allowed), (1 + allowed) / 2)
+        return _z_score(bad / total, worse, requests) <= -(_Z_PASS if self.rules.is_last else _Z_CLEAR)
+
+    def _share_to_rule_out(self, allowed: float) -> float:
+        """At a limit of 1 %, that is 2 % in the last step, and 5 % before."""
+        if self.limit.is_mean:
+            return allowed * (1 if self.rules.is_last else 1.25)
+        if self.rules.is_last:
+            return min(2 * allowed, max(1.5 * allowed, allowed + 0.01)) or 0.001
+        return _clearly_worse(allowed)
+
     @property
     def _required_requests(self) -> int:
         return MIN_REQUESTS if self.rules.min_requests is None else max(1, self.rules.min_requests)
@@ -195,7 +234,7 @@ class Judge:
     def _judge_small_sample(self, soak: int) -> Judgement:
         """Pass unless the requests suggest an excess. Fail on a clear one at three separate times."""
         end = len(self.scraped)
-        if not self.scraped[-1] or 2 * sum(self.scraped) < soak:
+        if not self.scraped[-1] or 2 * sum(self.scraped) < min(soak, end):
             return Judgement(Answer.UNKNOWN, 0, end, "there is no recent data", data_stopped=True)
         bad, total = self.tally.count()
         allowed = self.limit.allowed_share(0, end)
@@ -326,8 +365,7 @@ class Judge:
         """Return whether a clearly worse share is ruled out: 5 % at a limit of 1 %, 10 % at one of 5 %."""
         if self.rules.min_requests is not None or allowed >= 0.5:
             return True
-        worse = min(5 * allowed, max(2 * allowed, allowed + 0.04)) or 0.05
-        return _z_score(share, worse, effective_requests) <= -_Z_PASS
+        return _z_score(share, _clearly_worse(allowed), effective_requests) <= -_Z_PASS
 
     def _compare_blocks(self, start: int, end: int) -> tuple[float, float]:
         """Return the allowed share, and how much more the excess varies than independent requests would."""
@@ -351,6 +389,10 @@ def ran_alongside(stable_requests: Sequence[float], candidate_requests: Sequence
     """Return whether stable served enough to be the baseline. The tail of its drain is not enough."""
     enough = sum(stable_requests) >= max(MIN_REQUESTS, sum(candidate_requests) / 100)
     return enough and any(stable_requests[len(stable_requests) // 2 :])
+
+
+def _clearly_worse(allowed: float) -> float:
+    return min(5 * allowed, max(2 * allowed, allowed + 0.04)) or 0.05
 
 
 def _has_outgrown_baseline(limit: Limit, requests: float) -> bool:

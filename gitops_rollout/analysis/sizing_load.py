@@ -68,7 +68,7 @@ def evaluate_under_load(
         compared = evaluate_preset(relative, preset, source, soak, query)
         if compared.answer is not Answer.NO:
             remark = "max is not met, but under maxSurge its pods have more than their usual work"
-            return replace(compared, description=f"{compared}; {remark}")
+            return replace(compared, description=f"{compared}; {remark}", is_clear=False)
     return finding
 
 

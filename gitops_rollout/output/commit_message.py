@@ -143,6 +143,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (bool(after.waiting_since) > bool(before.waiting_since), "wait for room"),
         (before.postponed != after.postponed, "update its wait for room"),
+        (after.since.clearSeconds > before.since.clearSeconds, "end its soak: every check is clear"),
+        (bool(after.since.idle) > bool(before.since.idle), "start its retireDelay"),
         (before.turns != after.turns, "repeat the rollback"),
         (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
         (after.published.failing > before.published.failing, "force the abort"),

@@ -13,3 +13,7 @@ class Circumstances:
     """Whether a person has approved a spec that names other weights."""
     logprobs_risk: str = ""
     """Why no pod may be asked for log-probabilities."""
+    load_obstacle: str = ""
+    """Why the candidate may get no load test."""
+    error_limit: float = 0.01
+    """The share of the load test's requests that may fail."""

@@ -111,6 +111,7 @@ def _ask_questions(  # noqa: PLR0913  # half are keywords
         nonce=_draw_nonce(),
         may_be_loading=may_be_loading,
         lists_only=lists_only,
+        send_batch=client.send_batch,
         on_sound=on_sound,
         circumstances=circumstances,
     )

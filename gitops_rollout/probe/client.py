@@ -10,6 +10,7 @@ their addresses, so that a fault of the way never counts against one revision.
 import asyncio
 import json
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from threading import Event
@@ -74,18 +75,28 @@ class PodClient:
             self.cancelled.wait(_PAUSE_SECONDS * (_SERVER_ERROR_PAUSES if may_be_starting else 1))
         return pair
 
+    def send_batch(self, calls: Sequence[Call]) -> Sequence[Reply]:
+        """Send all calls to the candidate at the same time. Raises Stopped."""
+        if self.cancelled.is_set():
+            raise Stopped
+        replies = asyncio.run(self._send_all([(self.candidate, call) for call in calls]))
+        if all(reply.status != 200 for reply in replies):
+            self.cancelled.wait(_PAUSE_SECONDS * _SERVER_ERROR_PAUSES)
+        return replies
+
     async def _send_both(self, stable_call: Call, candidate_call: Call) -> Pair:
+        stable = None if stable_call.is_skipped else self.stable
+        calls = ((stable, replace(stable_call, is_for_stable=True)), (self.candidate, candidate_call))
+        replies = await self._send_all([(pod, call) for pod, call in calls if pod])
+        return Pair(replace(replies[0], is_stand_in=stable is None), replies[-1])
+
+    async def _send_all(self, calls: Sequence[tuple[Target, Call]]) -> list[Reply]:
         headers = {"User-Agent": "gitops-rollout-probe", "Accept-Encoding": "identity"}
         headers |= {"Authorization": f"Bearer {self.key}"} if self.key else {}
         async with ClientSession(
             connector=OneShotConnector(), headers=headers, trust_env=False, auto_decompress=False
         ) as session:
-            stable = None if stable_call.is_skipped else self.stable
-            calls = ((stable, replace(stable_call, is_for_stable=True)), (self.candidate, candidate_call))
-            replies = await asyncio.gather(
-                *(self._call_safely(session, pod, call) for pod, call in calls if pod)
-            )
-        return Pair(replace(replies[0], is_stand_in=stable is None), replies[-1])
+            return await asyncio.gather(*(self._call_safely(session, pod, call) for pod, call in calls))
 
     async def _call_safely(self, session: ClientSession, target: Target, call: Call) -> Reply:
         guard = self._guards.setdefault(target, Guard(target.engine))

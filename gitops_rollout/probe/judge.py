@@ -2,7 +2,7 @@
 
 `_extra_models` tests the models that only the candidate can answer. For the others, `_conversation` tests
 that it serves each request. Then `reading`, `_context` and `_form_comparison` compare it with stable.
-`_changed_answers` comes last.
+`_changed_answers` and `_load` come last.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -33,6 +33,7 @@ from gitops_rollout.probe._conversation import (
 )
 from gitops_rollout.probe._extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe._form_comparison import FormComparer
+from gitops_rollout.probe._load import SendBatch, add_load_test
 from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
 from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -66,6 +67,7 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     lists_only: bool = False,
     on_sound: Callable[[], None] | None = None,
     circumstances: Circumstances | None = None,
+    send_batch: SendBatch | None = None,
 ) -> Finding:
     """Probe a candidate. The answer is YES if it passes, NO if it fails, and else UNKNOWN with the remedy.
 
@@ -102,7 +104,10 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     if unlisted and len(candidate.base_models) == 1:  # it answers under stable's name
         known.update(candidate.base_models)
     added = [model for model in conversation.required_models(candidate) if model not in known]
-    finding = _Examination(conversation, models, added).run()
+    examination = _Examination(conversation, models, added)
+    finding = examination.run()
+    if finding.answer is Answer.YES and probe.load_test and send_batch is not None:
+        finding = add_load_test(finding, conversation, examination.answered, send_batch)
     if finding.answer is Answer.YES and unlisted:
         note = f"it answers for {first_few([*map(excerpt, unlisted)])}, which it no longer lists"
         return replace(finding, description=f"{finding.description}; {note}")

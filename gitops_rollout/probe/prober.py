@@ -24,6 +24,7 @@ from gitops_rollout.net._pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
 from gitops_rollout.probe._accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe._circumstances import Circumstances
+from gitops_rollout.probe._load_conditions import choose_error_limit, find_load_obstacle
 from gitops_rollout.probe._logprobs_risk import find_logprobs_risk
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
@@ -66,6 +67,13 @@ class _Run:
     is_unconfirmed: bool = False
     is_sound: bool = False
     """Whether its first answers may end a downtime."""
+    began: str = ""
+    """When it started, or else the run whose failure it confirms."""
+
+    @property
+    def dated_result(self) -> Finding:
+        test = self.result.load_test
+        return replace(self.result, load_test=test and replace(test, start=self.began))
 
     def keep(self, outcome: StableAnswers | Finding) -> None:
         if isinstance(outcome, Finding):
@@ -123,7 +131,7 @@ class Prober:
                 if run.recorded is not None:
                     recorded.append(run.recorded)
                     continue
-                results[name] = run.result
+                results[name] = run.dated_result
             is_answered = name in results and results[name].answer is not Answer.UNKNOWN
             try:
                 if state.candidate is None and finder.find(state.stable) is None:
@@ -191,7 +199,12 @@ class Prober:
             ),
             None,
         )
-        run = _Run(_subject(state, probe), turn, target)
+        run = _Run(
+            _subject(state, probe),
+            turn,
+            target,
+            began=earlier.began if earlier and earlier.is_unconfirmed else format_timestamp(inputs.now),
+        )
         key = _read_key(keys, inputs.key)
         is_young = _is_young(name, inputs, finder, may_be_loading=may_be_loading)
 
@@ -245,6 +258,8 @@ def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Tar
     is_repeated = bool(state.current_quiet_steps)
     return Circumstances(
         logprobs_risk="only the first run asks for them" if is_repeated else find_logprobs_risk(*specs),
+        load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
+        error_limit=choose_error_limit(state.accepted.parsed_policy),
         has_users=bool(state.published.traffic_percent),
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),

@@ -342,6 +342,13 @@ def _has_replicas(key: WorkloadKey, state: State) -> bool:
     return any(kind.under(state.strategy).counts(controls).values())
 
 
+def _may_end_early(state: State | None) -> bool:
+    if state is None or state.since.clearSeconds or state.since.idle:
+        return False
+    policy = state.accepted.parsed_policy
+    return (policy.step(state.published.step or "") or policy.steps[-1]).may_end_early(policy.proof)
+
+
 def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Waiting | None:
     """Describe what a workload is waiting for; None if `reason` is not a wait."""
     wait = DISPLAYS[reason].wait
@@ -351,6 +358,8 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
     until = format_timestamp(report.gate_from) if report.gate_from else ""
     abort = f"gitops-rollout abort {target}"
     if isinstance(wait, Wait):
+        if reason == Reason.SOAKING and _may_end_early(report.state):
+            wait = wait._replace(what=f"{wait.what}, or once its checks have enough evidence")
         values = {
             "step": report.state.published.step if report.state else "",
             "until": until,

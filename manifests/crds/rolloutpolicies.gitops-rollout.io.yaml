@@ -104,10 +104,10 @@ spec:
                 minimum: 0
                 type: integer
               soak:
-                description: Default soak of the steps, such as 30m.
+                description: 'Default soak of the steps: a minimum such as 30m, or Auto, which can end early.'
                 maximum: 0
                 minimum: 0
-                pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$
+                pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$|^\s*([Aa]uto(matic)?|AUTO(MATIC)?)\s*$
                 x-kubernetes-int-or-string: true
               steps:
                 description: The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Each step is larger than the one before, and the last is 100%. By default there is one step, named all.

@@ -162,7 +162,9 @@ def owner(node_with_services, tmp_path):
         (policy,) = proposed.json["proposal"]["files"].values()
         report(policy)
         owner.commit(
-            policy.replace("soak: 10m", "soak: 10s\n  timeouts: {drain: 10s, settle: 3s}"),
+            policy.replace("soak: Auto", "soak: 10m").replace(
+                "soak: 10m", "soak: 10s\n  timeouts: {drain: 10s, settle: 3s}"
+            ),
             "specs/policy.yaml",
         )
         with (tmp_path / "gitops-rollout.yaml").open("a", encoding="utf-8") as file:

@@ -25,21 +25,31 @@ FLAGS = {
     "good": GOOD,
     "crash": "--mode=crash",
     "errors": "--mode=errors",
+    "prompts": "--mode=errors, --error-word=Kindly",
     "slow": "--mode=slow",
     "garbage": "--mode=garbage",
     "full": GOOD,
     "flaky": "--mode=errors, --error-share=0.003",
+    "quiet": GOOD,
+    "idle": GOOD,
 }
-"""The flags of the new revision's engine in each case. In `full`, the node has no spare GPU."""
-ACCEPTABLE = ("good", "full", "flaky")
+"""The flags of the new revision's engine in each case.
+
+In `full`, the node has no spare GPU. In `prompts`, only users' requests fail.
+"""
+RATES = {"quiet": 1 / 60, "idle": 1e-6}
+PAUSES = os.environ.get("PAUSES", "10m 6m").split()
+"""Argo Rollouts runs with each. The second makes a good rollout about as long as ours."""
+
+ACCEPTABLE = ("good", "full", "flaky", *RATES)
 """The cases that are within every limit."""
 CASES = os.environ.get("CASES", "").split() or list(FLAGS)
 RUNS = int(os.environ.get("RUNS") or 1)
-SOAK = os.environ.get("SOAK") or "10m"
+SOAK = os.environ.get("SOAK") or "Auto"
 REQUESTS_PER_SECOND = float(os.environ.get("RATE") or 2)
 MARGIN_SECONDS = 60
 """How long requests are sent before the release, and after the verdict."""
-_QUESTION = {"model": "chat", "messages": [{"role": "user", "content": "What is the capital of France?"}]}
+_QUESTION = {"model": "chat", "messages": [{"role": "user", "content": "Kindly name the capital of France."}]}
 
 
 @dataclass(frozen=True)
@@ -65,20 +75,26 @@ def test_compare_with_argo_rollouts(tmp_path):
     with start_cluster(tmp_path) as cluster, ArgoRollouts.installed(cluster, *argo):
         GitopsRollout.install(cluster)
         futures = {}
-        with ThreadPoolExecutor(2 * RUNS * len(CASES)) as pool:
-            for run in range(RUNS):
-                for case in CASES:
-                    for tool_type in (ArgoRollouts, GitopsRollout):
-                        namespace = f"{tool_type.__name__.lower()}-{case}-{run}"
-                        tool = tool_type(cluster, namespace, case != "full", SOAK)
-                        futures[case, tool.name, run] = pool.submit(measure, tool, case)
-                        time.sleep(1)  # starting all pods at once would stall the machine
-    for (case, name, _), future in sorted(futures.items()):
-        print(f"{case:8} {name:15} {future.exception() or future.result()}")
-    for (case, name, _), future in futures.items():
+        rollouts = [(case, *tool) for case in CASES * RUNS for tool in list_tools(case)]
+        with ThreadPoolExecutor(len(rollouts)) as pool:
+            for number, (case, tool_type, soak) in enumerate(rollouts):
+                namespace = f"{tool_type.__name__}-{soak}-{case}-{number}".lower()
+                tool = tool_type(cluster, namespace, case != "full", soak)
+                futures[case, tool.name, soak, number] = pool.submit(measure, tool, case)
+                time.sleep(5)  # starting all pods at once would stall the machine
+    for (case, name, soak, _), future in sorted(futures.items()):
+        print(f"{case:8} {name:15} {soak:5} {future.exception() or future.result()}")
+    for (case, name, *_), future in futures.items():
         verdict = future.result().verdict
         if name == GitopsRollout.name:
             assert verdict == (PROMOTED if case in ACCEPTABLE else STOPPED), case
+
+
+def list_tools(case):
+    """Return the tools and their soaks. To Argo Rollouts, some cases equal `errors` or `good`."""
+    pauses = PAUSES[-1:] if case in ("crash", "slow", "garbage") else PAUSES
+    peers = [] if case in ("prompts", *RATES) else [(ArgoRollouts, pause) for pause in pauses]
+    return [*peers, (GitopsRollout, SOAK)]
 
 
 def measure(tool, case):
@@ -134,7 +150,7 @@ def sending_requests(tool, case):
 
     def keep_sending():
         with ThreadPoolExecutor(64) as pool:
-            while not stopping.wait(1 / REQUESTS_PER_SECOND):
+            while not stopping.wait(1 / RATES.get(case, REQUESTS_PER_SECOND)):
                 pool.submit(ask, tool, case).add_done_callback(lambda done: answers.append(done.result()))
 
     sender = threading.Thread(target=keep_sending)

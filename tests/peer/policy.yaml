@@ -13,7 +13,7 @@ spec:
     component: server
     backend: Service
     implementation: traefik
-  soak: 10m
+  soak: Auto
   steps:
   - {name: canary, replicas: 25%, traffic: {weight: 10}}
   - {name: half, replicas: 75%, traffic: {weight: 50}}
@@ -23,4 +23,4 @@ spec:
   - {preset: ttft, maxRatio: 1.5, warmup: 2m, lowTraffic: Pass, onFailure: Rollback}
   - {preset: itl, maxRatio: 1.5, warmup: 2m, lowTraffic: Pass, onFailure: Rollback}
   - {preset: answers, maxRatio: 3, warmup: 2m, lowTraffic: Pass, onFailure: Rollback}
-  - {preset: probe, maxRatio: 2, onFailure: Rollback}
+  - {preset: probe, maxRatio: 2, onFailure: Rollback, compareAnswers: true, loadTest: true}

@@ -1,6 +1,7 @@
 """The two tools behind one interface. An instance rolls out the workload of one namespace."""
 
 import json
+import re
 import sys
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -27,7 +28,9 @@ class Tool:
     soak: str
 
     def read(self, name, **values):
-        text = Path(__file__).with_name(name).read_text(encoding="utf-8").replace(": 10m", f": {self.soak}")
+        text = re.sub(
+            r": (10m|Auto)\b", f": {self.soak}", Path(__file__).with_name(name).read_text(encoding="utf-8")
+        )
         return Template(text).substitute(namespace=self.namespace, prometheus=PROMETHEUS, **values)
 
     def read_status(self, group, plural):

@@ -231,3 +231,14 @@ def test_passing_the_check_before_stable_stops_does_not_skip_the_candidates_prob
     replace(canary, engines=None).once({report.key: Command(CommandKind.CHECK, verdict=verdict)})
     canary.pace = 600
     assert "status 500" in status_of(canary.until("Failed", merges=0)).message
+
+
+def test_load_test_stops_rare_failures_before_any_weight_and_a_pass_is_recorded(canary):
+    candidate = Engine(fails_every=20)
+    start(canary, {"loadTest": True, "onFailure": "Rollback"}, candidate)
+    assert "probe: load test: " in status_of(canary.until("Failed", merges=0)).message
+    assert (canary.images(), was_ever_routed(canary)) == ({OLD: 4}, False)
+    candidate.fails_every = 0
+    canary.run_command("retry")
+    state = canary.until("Soaking", merges=0).state
+    assert (state.test_requests, len(state.loadTests)) == (300, 1)

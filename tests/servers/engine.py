@@ -37,6 +37,8 @@ class Engine:
     spoil: Callable = lambda value: value
     """Changes each value of a vector, and each score."""
     delay: float = 0
+    fails_every: int = 0
+    """If set, one of this many requests gets status 500."""
     context: int = 4096
     received: list = field(default_factory=list)
     released: Event = field(default_factory=Event)
@@ -64,6 +66,7 @@ class _Handler(BaseHTTPRequestHandler):
             (engine.key and self.headers["Authorization"] != f"Bearer {engine.key}", 401, "Invalid API Key"),
             (isinstance(engine.fault, int), engine.fault, f"no, {self.headers['Authorization']}"),
             ("logprobs" in body and engine.confidence is None, 500, "The engine has died"),
+            (engine.fails_every and len(engine.received) % engine.fails_every == 0, 500, "Out of memory"),
             (self.path not in engine.paths, 501, "This server does not support it"),
             (body["model"] not in engine.models, 404, "The model does not exist"),
             (
@@ -149,6 +152,7 @@ class _Handler(BaseHTTPRequestHandler):
 def serve_engine(engine, address="127.0.0.1", port=0):
     """Serve an engine on loopback, and yield its port."""
     with ThreadingHTTPServer((address, port), _Handler) as server:
+        server.socket.listen(64)  # a load test opens more connections at once than the default allows
         server.engine = engine
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         try:

@@ -83,6 +83,8 @@ CASES = [
     ("releaseGroups", GRAPH, GROUPS, f"{GROUPS}, {NEW_GRAPH}"),
     ("compatibility", GRAPH, CONTRACT, f"{CONTRACT}, {NEW_GRAPH}"),
     ("soak", CHAT, f"soak: 1h, {OWN_STEPS}", "soak: 1h, steps: [{replicas: 1, soak: 1m}, 100%]"),
+    ("soak", CHAT, "soak: Auto", "soak: auto, proof: Cluster, checks: [errors]"),
+    ("steps", CHAT, "steps: [{replicas: 100%, soak: Auto}]", "steps: [{replicas: 100%, soak: 10m}]"),
     ("gate", CHAT, f"{INHERITS}, gate: Automatic", f"{INHERITS}, gate: Automatic, steps: [100%]"),
     ("checks", CHAT, f"{INHERITS}, checks: [errors]", f"{INHERITS}, checks: [errors], steps: [100%]"),
     ("cleanup", CHAT, f"cleanup: Deadline, {PARALLEL}", f"cleanup: Deadline, {PARALLEL}, {ROUTE}"),

@@ -100,6 +100,7 @@ _PROBE_FIELDS = (
     "vector_length",
     "context_length",
     "compare_answers",
+    "load_test",
     "answer_changes",
     "timeout",
 )
@@ -178,6 +179,9 @@ class CheckModel(DocumentModel):
     )
     compare_answers: bool | None = Field(
         None, description="For the probe: ask for a merge if token probabilities differ from stable's."
+    )
+    load_test: bool | None = Field(
+        None, description="For the probe: send the candidate about 300 short requests before its traffic."
     )
     answer_changes: list[Annotated[AnswerChange, Field(strict=False)]] | None = Field(
         None, description="For the probe: intended changes in the form of answers. A failure names them."
@@ -259,6 +263,7 @@ def _probe_from_model(model: CheckModel) -> Probe | None:
     return Probe(
         renamed_models=tuple(sorted((model.renamed_models or {}).items())),
         ignored_models=tuple(model.ignored_models or ()),
+        load_test=bool(model.load_test),
         compare_answers=bool(model.compare_answers),
         context_length=model.context_length or 0,
         vector_length=model.vector_length or 0,

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
+from gitops_rollout.api.policy._soak import AUTO, full_length
 from gitops_rollout.api.policy.fields import reorder
 from gitops_rollout.api.policy.parsing import (
     NEEDS_CLUSTER,
@@ -192,6 +193,7 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Mer
         values["capacity"] = _STOP_FIRST
         origins["capacity"] = _explain("capacity", _STOP_FIRST, "strategy: Recreate")
     values["steps"] = _build_steps(values)
+    values["soak"] = full_length(values["soak"])
     del values["gate"], values["checks"]
     return MergedPolicy(Policy(**values), tuple(origins.values()), (*problems, *faults))
 
@@ -239,14 +241,20 @@ _ROUTERS_NEED_CLUSTER = (
 
 def _build_steps(values: Mapping[str, Any]) -> tuple[Step, ...]:
     """Build the steps, taking an omitted soak, gate or checks from the policy's `values`."""
-    return tuple(
-        Step(
-            step.name,
-            step.replicas,
-            values["soak"] if step.soak is None else step.soak,
-            values["gate"] if step.gate is None else step.gate,
-            step.traffic,
-            values["checks"] if step.checks is None else step.checks,
+    steps = []
+    for step in values["steps"]:
+        soak = values["soak"] if step.soak is None else step.soak
+        gate = values["gate"] if step.gate is None else step.gate
+        checks = values["checks"] if step.checks is None else step.checks
+        steps.append(
+            Step(
+                step.name,
+                step.replicas,
+                full_length(soak),
+                gate,
+                step.traffic,
+                checks,
+                has_auto_soak=soak == AUTO,
+            )
         )
-        for step in values["steps"]
-    )
+    return tuple(steps)

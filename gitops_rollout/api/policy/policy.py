@@ -16,6 +16,7 @@ from functools import lru_cache
 
 from gitops_rollout.api.duration import format_duration, parse_duration
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from gitops_rollout.api.policy._soak import AUTO, SHORTEST_AUTO_SECONDS, SOAK_CODEC, WrittenSoak
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.fields import (
@@ -110,6 +111,21 @@ class Step:
     traffic: Traffic | None = None
     """The candidate's traffic; None if the workload has no route."""
     checks: tuple[Check, ...] = ()
+    has_auto_soak: bool = False
+    """Whether the soak may end before `soak` has passed, once every check is clear."""
+
+    @property
+    def written_soak(self) -> WrittenSoak:
+        return AUTO if self.has_auto_soak else self.soak
+
+    @property
+    def shortest_soak(self) -> int:
+        return min(self.soak, SHORTEST_AUTO_SECONDS) if self.has_auto_soak else self.soak
+
+    def may_end_early(self, proof: Proof) -> bool:
+        """Return whether evidence can shorten the soak. Only a preset knows how much evidence it has."""
+        presets = [check.preset for check in self.checks if not check.external]
+        return self.has_auto_soak and proof is Proof.CLUSTER and bool(presets) and all(presets)
 
 
 def _step_to_json(step: Step) -> Json:
@@ -117,6 +133,7 @@ def _step_to_json(step: Step) -> Json:
         "name": step.name,
         "replicas": step.replicas.yaml_value,
         "soak": format_duration(step.soak),
+        **({"autoSoak": True} if step.has_auto_soak else {}),
         "gate": step.gate.value,
         **({"traffic": step.traffic.to_json()} if step.traffic is not None else {}),
         **({"checks": [check.to_json() for check in step.checks]} if step.checks else {}),
@@ -132,6 +149,7 @@ def _step_from_json(value: Json) -> Step:
         gate=GateMode(text(fields.get("gate"))),
         traffic=Traffic.from_json(fields["traffic"]) if "traffic" in fields else None,
         checks=tuple(map(Check.from_json, sequence(fields.get("checks")))),
+        has_auto_soak=fields.get("autoSoak") is True,
     )
 
 
@@ -324,7 +342,7 @@ class StepFields:
 
     name: str
     replicas: Share
-    soak: int | None = None
+    soak: WrittenSoak | None = None
     gate: GateMode | None = None
     traffic: Traffic | None = None
     checks: tuple[Check, ...] | None = None
@@ -335,7 +353,7 @@ class PolicyFields:
     """The policy fields that one document sets. None means that it omits the field."""
 
     steps: tuple[StepFields, ...] | None = None
-    soak: int | None = None
+    soak: WrittenSoak | None = None
     gate: GateMode | None = None
     proof: Proof | None = None
     suspend: bool | None = None
@@ -368,6 +386,7 @@ POLICY_FIELDS = reorder(
 DOCUMENT_FIELDS: Fields = {
     **{attribute: field for attribute, field in POLICY_FIELDS.items() if attribute != "gateway"},
     "steps": replace(POLICY_FIELDS["steps"], default=(StepFields(STEP_ALL.name, STEP_ALL.replicas),)),
+    "soak": replace(POLICY_FIELDS["soak"], codec=SOAK_CODEC),
     "gate": Field("gate", GateMode.MERGE, choice_of(GateMode), Weaker.NEVER),
     "checks": Field("checks", (), _CHECKS, Weaker.NEVER),
 }

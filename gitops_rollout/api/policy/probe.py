@@ -138,6 +138,7 @@ class Probe:
     """The tokens to which the candidate's context may shrink; 0 if no change is declared."""
     compare_answers: bool = False
     """Whether answers that are sound but unlike stable's need a person's merge."""
+    load_test: bool = False
 
     def allows(self, change: AnswerChange | None) -> bool:
         return change in self.answer_changes
@@ -162,6 +163,7 @@ class Probe:
             "requests": [request.to_json() for request in self.requests],
             "timeout": self.timeout,
             "maxRatio": self.max_ratio,
+            "loadTest": self.load_test,
             "compareAnswers": self.compare_answers,
             "contextLength": self.context_length,
             "vectorLength": self.vector_length,
@@ -181,6 +183,7 @@ class Probe:
             requests=tuple(map(ProbeRequest.from_json, sequence(fields.get("requests")))),
             timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
             max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
+            load_test=fields.get("loadTest") is True,
             compare_answers=fields.get("compareAnswers") is True,
             context_length=int(_number(fields.get("contextLength"), 0)),
             vector_length=int(_number(fields.get("vectorLength"), 0)),

@@ -12,8 +12,10 @@ from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field, WithJsonSchema
 
-from gitops_rollout.api.base_model import ANY_FORM, DocumentModel, Duration
+from gitops_rollout.api.base_model import ANY_FORM, DURATION_SCHEMA, DocumentModel, Duration
+from gitops_rollout.api.duration import DURATION_PATTERN
 from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.policy._soak import WrittenSoak, parse_soak
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.calendar_schema import WindowModel
 from gitops_rollout.api.policy.checks_schema import CheckEntry
@@ -251,6 +253,14 @@ Replicas = Annotated[
 ]
 
 
+_SOAK_PATTERN = rf"{DURATION_PATTERN}|^\s*([Aa]uto(matic)?|AUTO(MATIC)?)\s*$"
+_Soak = Annotated[
+    WrittenSoak,
+    BeforeValidator(parse_soak),
+    WithJsonSchema({**(DURATION_SCHEMA.json_schema or {}), "pattern": _SOAK_PATTERN}),
+]
+
+
 class StepModel(DocumentModel):
     """One step in its long form."""
 
@@ -258,7 +268,9 @@ class StepModel(DocumentModel):
         description="How much of the workload runs the candidate: a count or a percentage."
     )
     name: str | None = Field(None, description="Name of the step's gate; derived from its value by default.")
-    soak: Duration | None = Field(None, description="Minimum time that the candidate stays at this step.")
+    soak: _Soak | None = Field(
+        None, description="Minimum time that the candidate stays at this step, or Auto."
+    )
     gate: Literal["Merge", "Once", "Automatic"] | None = Field(
         None,
         description=(
@@ -317,7 +329,10 @@ class PolicyModel(DocumentModel):
             "is one step, named all."
         ),
     )
-    soak: Duration | None = Field(None, description="Default soak of the steps, such as 30m.")
+    soak: _Soak | None = Field(
+        None,
+        description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early.",
+    )
     gate: Literal["Merge", "Once", "Automatic"] | None = Field(
         None, description="Default gate of the steps. Once and Automatic are refused under Manual proof."
     )

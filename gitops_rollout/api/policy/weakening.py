@@ -18,6 +18,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.policy._soak import format_soak
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
 from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
@@ -101,8 +102,8 @@ def _weight(step: Step, replicas: int) -> int:
 
 
 def _compare_step(old: Step, new: Step) -> Iterator[str]:
-    if new.soak < old.soak:
-        yield f"soak {format_duration(old.soak)} → {format_duration(new.soak)}"
+    if new.soak < old.soak or new.shortest_soak < old.shortest_soak:
+        yield f"soak {format_soak(old.written_soak)} → {format_soak(new.written_soak)}"
     if new.gate.strictness < old.gate.strictness:
         yield f"gate {old.gate} → {new.gate}"
     by_name = {check.name: check for check in new.checks}
@@ -159,6 +160,8 @@ def _compare_probe(old: Probe, new: Probe) -> Iterator[str]:
         yield "ignores more models"
     if new.vector_length not in (0, old.vector_length):
         yield f"accepts vectors of length {new.vector_length}"
+    if old.load_test and not new.load_test:
+        yield "loadTest removed"
     if old.compare_answers and not new.compare_answers:
         yield "compareAnswers removed"
     if new.context_length and not 0 < old.context_length <= new.context_length:

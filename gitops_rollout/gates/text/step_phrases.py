@@ -117,6 +117,8 @@ def describe_next_gate(context: GateContext, gate: Gate) -> str:
     is_skipped = promoted is not None and promoted.step in (*names[index + 1 :], COMPLETE)
     soak = 0 if is_skipped else steps[index].soak
     soak_phrase = f"this step soaks for {format_duration(soak)}, then " if soak else ""
+    if soak and steps[index].may_end_early(context.state.accepted.parsed_policy.proof):
+        soak_phrase = "this step soaks until its checks have enough evidence, then "
     if is_last:
         return soak_phrase + _describe_ending(context, gate)
     next_step = f"step {index + 2} (`{names[index + 1]}`)"

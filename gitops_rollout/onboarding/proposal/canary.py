@@ -98,6 +98,11 @@ class Canary:
     """Whether its strategy is Recreate."""
 
     @property
+    def has_auto_soak(self) -> bool:
+        """Return whether the service reads metrics that can end a soak early."""
+        return self.has_cluster_proof and self.checks is not None
+
+    @property
     def selected(self) -> str:
         """The component that its Service route selects; empty without such a route."""
         return self.route.selected if self.route is not None else ""

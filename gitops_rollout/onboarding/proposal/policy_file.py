@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
@@ -66,13 +67,24 @@ def _spec_lines(canary: Canary) -> Iterator[str]:
         for note in canary.route.notes:
             yield from _comment(note)
         yield from _route_lines(canary.route.fields)
-    yield f"soak: {SOAK}"
+    if canary.has_auto_soak:
+        yield from _comment(
+            "A step ends once its checks have enough evidence. A duration would be a minimum."
+        )
+    yield f"soak: {AUTO if canary.has_auto_soak else SOAK}"
     yield from _step_and_check_lines(canary)
     if canary.has_probe:
         yield from () if canary.checks else ("checks:",)
-        yield from _comment("Before any traffic, the service sends a few requests to a pod of each revision.")
-        compares_latency = canary.checks is not None and not canary.checks.remedy
-        yield f"- {_flow(_STRICT_PROBE_CHECK if compares_latency else PROBE_CHECK)}"
+        yield from _probe_lines(canary)
+
+
+def _probe_lines(canary: Canary) -> Iterator[str]:
+    yield from _comment("Before any traffic, the service sends test requests to a pod of each revision.")
+    yield from _comment("compareAnswers asks for a merge if the answers are sound, but unlike stable's.")
+    compares_latency = canary.checks is not None and not canary.checks.remedy
+    check: Object = {**(_STRICT_PROBE_CHECK if compares_latency else PROBE_CHECK), "compareAnswers": True}
+    allows_load = not (canary.is_autoscaled or canary.is_planned or canary.capacity.accepts_downtime)
+    yield f"- {_flow({**check, 'loadTest': True} if allows_load and canary.route else check)}"
 
 
 def _describe_name(key: WorkloadKey) -> str:

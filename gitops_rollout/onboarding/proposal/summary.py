@@ -100,14 +100,15 @@ def _verdict(workload: WorkloadProposal) -> str:
 
 
 def _describe(canary: Canary) -> Iterator[str]:
+    length = "each until its checks pass" if canary.has_auto_soak else f"{SOAK} each"
     if canary.route is not None and canary.route.is_service:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
-        yield f"Steps: {percentages} of the replicas, behind {canary.route.title}; {SOAK} each."
+        yield f"Steps: {percentages} of the replicas, behind {canary.route.title}; {length}."
         yield "Clients keep their address. Traffic follows the ready replicas that the Service selects."
         yield from canary.route.notes
     elif canary.route is not None:
         weights = ", ".join(f"{step.weight}%" if step.weight else "x-canary header" for step in canary.steps)
-        yield f"Steps: {weights} of the traffic, through {canary.route.title}; {SOAK} each."
+        yield f"Steps: {weights} of the traffic, through {canary.route.title}; {length}."
         yield "Before the first rollout, the gate `attach` publishes the generated route. " + (
             "It needs a merge only if another route competes for its traffic."
             if canary.has_cluster_proof
@@ -116,9 +117,10 @@ def _describe(canary: Canary) -> Iterator[str]:
         yield from canary.route.notes
     elif len(canary.steps) > 1:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
-        yield f"Steps: {percentages} of the replicas; {SOAK} each. Traffic follows the replicas."
+        yield f"Steps: {percentages} of the replicas; {length}. Traffic follows the replicas."
     elif canary.steps:
-        yield f"Steps: a new replica shares the traffic with the old one for {SOAK}."
+        length = "until its checks pass" if canary.has_auto_soak else f"for {SOAK}"
+        yield f"Steps: a new replica shares the traffic with the old one {length}."
     if canary.merges is not None:
         yield _describe_merges(canary, canary.merges)
     if canary.has_probe:

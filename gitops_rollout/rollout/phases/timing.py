@@ -22,18 +22,17 @@ from datetime import datetime, timedelta
 
 from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
-from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion, Proof
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import postponement, promotion, unattended
+from gitops_rollout.rollout.phases._soak_demand import find_soak_demand
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import Desired, PlanInput, Presence
-from gitops_rollout.rollout.state.metric_window import soak_seconds
 from gitops_rollout.rollout.state.model import Promotion, State
-from gitops_rollout.rollout.state.router_state import is_router_change, is_stable_unbound
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -330,48 +329,17 @@ def is_advancing(gate: Gate) -> bool:
 
 def required_soak_seconds(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> int:
     """Return how many seconds the current step must soak before this gate, or 0 if it need not."""
-    step = gates.current_step(inputs.kind, builder.state)
-    # A step's own traffic gate comes before its soak: `half` starts the replicas, `half-traffic` sends them
-    # requests, and only then does `half` soak.
-    started = builder.approvals.steps
-    is_own_traffic = gate.step.endswith(gates.TRAFFIC_SUFFIX) and gate.base_step in started
-    is_own_traffic = is_own_traffic and not _rounds.begins_last_round(inputs.kind, builder.state, gate)
-    if step is None or builder.rolling_back or is_own_traffic or _has_soaked_for_round(inputs, builder, gate):
-        return 0
-    if gates.advances_former_stable(inputs.kind, builder.state, gate):
-        return 0
-    if promotion.covering(inputs.kind, builder, gate) or _rounds.rounds_step_up(builder.state, gate):
-        return 0
-    if is_router_change(gate) and gate.step != gates.PROMOTE:
-        return 0
-    has_all_traffic = strategy_of(inputs.kind).share(inputs.kind, builder.history, builder.state) == 100
-    if has_all_traffic and is_stable_unbound(builder.state):
-        return 0  # the wait already happened before stable was removed from the router policy
-    # Scaling stable down or removing it from the router policy ends the chance of an instant rollback, so it
-    # also waits for the policy's retire delay.
-    retires = has_all_traffic and (gate.stable_replicas is not None or gate.step == gates.PROMOTE)
-    delay = builder.policy.retire_delay if retires else 0
-    # In the last round, the step has soaked before stable lost its traffic.
-    is_observed = builder.policy.proof is Proof.CLUSTER
-    has_soaked = delay and is_observed and _rounds.finishes_round(inputs.kind, builder.state, gate)
-    return delay if has_soaked else max(soak_seconds(step, builder.policy.proof), delay)
-
-
-def _has_soaked_for_round(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
-    """Return whether a gate finishes a round whose soak and checks came before it began."""
-    state = builder.state
-    if not _rounds.finishes_round(inputs.kind, state, gate):
-        return False
-    if gate.step not in (gates.DRAINED, gates.PROMOTE):
-        return state.published.weight == 100 and graphs.is_shut_down(state, state.stable)
-    step = gates.current_step(inputs.kind, state)
-    if step is None or state.since.traffic is None or builder.policy.retire_delay:
-        return False
-    soak_end = soak_ends_at(state, soak_seconds(step, builder.policy.proof))
-    return soak_end is not None and soak_end <= parse_timestamp(state.since.traffic)
+    return find_soak_demand(inputs, builder, gate).soak
 
 
 def _soak_end(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime | None:
-    """Return when the soak that this gate waits for ends, or None if there is no such time."""
-    soak = required_soak_seconds(inputs, builder, gate) if gate is not None else 0
-    return soak_ends_at(builder.state, soak) if soak else None
+    """Return when the soak and the delay that this gate waits for end, or None if there is no such time."""
+    if gate is None:
+        return None
+    demand = find_soak_demand(inputs, builder, gate)
+    idle = builder.state.since.idle
+    ends = (
+        soak_ends_at(builder.state, demand.soak) if demand.soak else None,
+        parse_timestamp(idle) + timedelta(seconds=demand.idle) if demand.idle and idle else None,
+    )
+    return max(filter(None, ends), default=None)

@@ -5,6 +5,7 @@ from typing import TypedDict
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state import model
 from gitops_rollout.rollout.state._kept_fields import KeptField
+from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
@@ -46,6 +47,7 @@ class StateChanges(TypedDict, total=False):
     promoted: model.Promotion | None
     stableAnswers: tuple[StableAnswers, ...]
     quietSteps: tuple[QuietStep, ...]
+    loadTests: tuple[LoadTest, ...]
     undecided: tuple[CheckVerdict, ...]
     approvedOnce: model.RolloutApproval | None
     superseded: int | None

@@ -9,6 +9,7 @@ The clocks are timestamps in the rollout file:
     since.drain      a wait begins: for requests to finish, or     that wait; None if there is none
                      for stable to recover after an abort
     since.began      the first step under `maxSurge` is taken      the baseline of metric checks
+    since.idle       the last round has taken stable's traffic     `retireDelay`
     since.changed    the service commits anything                  a missing `traffic` or `progress`
 
 `start_clocks` sets `traffic` and `progress`, and clears `proven` at a new step. A commit that only records an
@@ -77,6 +78,10 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
         since = replace(since, proven=None if new_step else before.since.proven)
     if since.proven != before.since.proven:
         since = replace(since, paused=None, pausedSeconds=0, pauses=0)
+    if since.proven != before.since.proven or state.accepted.policy != before.accepted.policy:
+        since = replace(since, clearSeconds=0)
+    if new_step or _step_weight(state) < 100:
+        since = replace(since, idle=None)
     # A clock without an event keeps its time. min() caps that at now, so that after the system clock was set
     # back, nothing waits for it to catch up.
     since = replace(
@@ -98,12 +103,10 @@ def _begins_step(before: State, builder: PlanBuilder) -> bool:
     # More weight or more replicas begin a step too, except at the `drained` gate. That one replaces stable's
     # last replicas after the candidate has already soaked with all traffic.
     drained = builder.approved is not None and builder.approved.step == DRAINED
-    # The same goes for the move to 100% before it. Only `retireDelay` counts from that move.
+    # The same goes for the move to 100% before it.
     weight = _step_weight(after)
     is_last_round = weight == 100 and any((after.partition or {}).values()) and bool(before.since.proven)
-    gains_weight = weight > _peak_weight(before)
-    if is_last_round and not builder.policy.retire_delay:
-        gains_weight = False
+    gains_weight = weight > _peak_weight(before) and not is_last_round
     return gains_weight or (_gains_replicas(before, after) and not drained)
 
 

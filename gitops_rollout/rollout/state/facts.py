@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum, StrEnum
 
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state._planned import LiveCount
 from gitops_rollout.rollout.state._room import Shortage
 from gitops_rollout.rollout.state.autoscaling import LiveScale
@@ -107,6 +108,10 @@ class Finding:
     """Whether a check shows that the candidate fails over half of its requests."""
     lacks_requests: bool = False
     """Whether a metric check has too few requests for a full verdict, through no fault of the candidate."""
+    is_clear: bool = field(default=False, kw_only=True)
+    """Whether a metric check has enough evidence to pass before the end of an `Auto` soak."""
+    load_test: LoadTest | None = field(default=None, kw_only=True)
+    """The load test that a probe has run."""
     requests: int = field(default=0, compare=False)
     """The requests on which such a check, or a probe, has passed."""
     samples: tuple[str, ...] = ()

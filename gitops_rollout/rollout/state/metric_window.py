@@ -8,14 +8,16 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
+from gitops_rollout.api.policy._soak import SHORTEST_AUTO_SECONDS
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.external_checks import has_probe
-from gitops_rollout.rollout.state.gate import current_step
+from gitops_rollout.rollout.state.gate import current_step, everything_approved
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -28,6 +30,7 @@ _WARMUP = 60
 _QUERY_INTERVAL, _MAX_EVALUATIONS = 30, 120
 """The usual interval in seconds between evaluations of a custom query, and their maximum number."""
 _SCRAPE_DELAY = 60
+_SHORTEST_MEASUREMENT = 60
 _USUAL_PROBE = 180
 _LONGEST_PROBE = 900
 """A probe that stays undecided must not blind the metric checks for more seconds than this."""
@@ -92,13 +95,22 @@ class Soak:
     """The candidate's share of the replicas. Without a route, that is about its share of the traffic."""
     has_probe: bool = False
     probe_spans: tuple[tuple[int, int], ...] = ()
-    """The starts and ends of the times in which the engines counted the requests of repeated probes."""
+    """The starts and ends of the times in which the engines counted the requests of probes and load tests."""
     was_extended: bool = False
     """An earlier round of this step has had the longer soak for low traffic."""
     small_sample: int | None = None
     """If set, the candidate had only this many requests, and they are judged without waiting for more."""
     by_connection: bool = False
     """A Service spreads connections, not requests. So no request is due to the candidate until it arrives."""
+    is_sequential: bool = False
+    """The soak is `Auto`, so a check may pass or fail as soon as its evidence suffices."""
+    has_ended_early: bool = False
+    is_last: bool = False
+    """No later step will judge the candidate before stable stops."""
+    first_soak: int | None = None
+    """When the candidate first served a step of this rollout."""
+    test_requests: int = 0
+    """The size of the load test that the candidate has passed."""
 
     def warmup_ends_at(self, check: Check) -> int:
         """Return when the warm-up ends."""
@@ -107,6 +119,19 @@ class Soak:
     def ends_at(self, check: Check) -> int:
         """Return when the soak ends. A configured warm-up precedes it; the default one is part of it."""
         return self.warmup_ends_at(check) + self.length - (self.warmup(check) if check.warmup is None else 0)
+
+    def may_be_clear(self, check: Check, measured: int = _SHORTEST_MEASUREMENT) -> bool:
+        """Return whether a check may pass early: after `measured` seconds, or twice that at the end."""
+        if (
+            not self.is_sequential
+            or self.ready is None
+            or not self.weighted
+            or self.interrupted
+            or self.is_overloaded
+        ):
+            return False
+        measured_at = self.warmup_ends_at(check) + measured * (2 if self.is_last else 1)
+        return self.now >= max(measured_at, self.ready + SHORTEST_AUTO_SECONDS)
 
     def warmup(self, check: Check) -> int:
         """Return the seconds for which a check ignores the metrics of newly started pods."""
@@ -151,12 +176,21 @@ def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, n
         is_partial=any((state.partition or {}).values()),
         replica_share=_replica_share(kind, state),
         has_probe=has_probe(state),
-        probe_spans=probe_spans(state),
+        probe_spans=(*probe_spans(state), *map(_span_of, state.loadTests)),
+        is_sequential=step.has_auto_soak,
+        has_ended_early=step.has_auto_soak and state.since.clearSeconds > 0,
+        is_last=is_last_soak(kind, state),
+        first_soak=_seconds(state.health.firstSoak) if state.health and state.health.firstSoak else None,
+        test_requests=state.test_requests,
         was_extended=any(
             quiet.step == state.published.step and quiet.soak != soak_start
             for quiet in state.current_quiet_steps
         ),
     )
+
+
+def is_last_soak(kind: Kind, state: State) -> bool:
+    return everything_approved(kind, state) or state.published.traffic_percent == 100
 
 
 def _has_share(state: State, step: Step) -> bool:
@@ -189,6 +223,10 @@ def probe_spans(state: State) -> tuple[tuple[int, int], ...]:
     return tuple(spans)
 
 
+def _span_of(test: LoadTest) -> tuple[int, int]:
+    return _seconds(test.start), _seconds(test.end) + _SCRAPE_DELAY
+
+
 def _seconds(timestamp: str) -> int:
     return int(parse_timestamp(timestamp).timestamp())
 
@@ -215,6 +253,13 @@ def soak_seconds(step: Step, proof: Proof) -> int:
     checks = metric_checks(step)
     soak = step.soak or (DEFAULT_SOAK_SECONDS if proof is Proof.CLUSTER and checks else 0)
     return soak + max((check.warmup or 0 for check in checks), default=0)
+
+
+def needed_soak_seconds(state: State, step: Step) -> int:
+    """Return how many seconds the current step soaks, which is less once its checks were clear."""
+    proof = state.accepted.parsed_policy.proof
+    is_cut_short = step.may_end_early(proof) and state.since.clearSeconds
+    return state.since.clearSeconds if is_cut_short else soak_seconds(step, proof)
 
 
 def query_window_seconds(soak_length: int) -> int:

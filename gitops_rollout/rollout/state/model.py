@@ -20,6 +20,7 @@ from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.rollout.state._approvals import Approvals
 from gitops_rollout.rollout.state._kept_fields import KeptField
+from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state._services import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state._time_limits import TimeLimits
@@ -371,6 +372,10 @@ class Since:
     """When a drain outlasted its deadline because the live route was not the published one."""
     began: str | None = None
     """When a rollout under `maxSurge` took its first step. Until then, stable had its usual load."""
+    clearSeconds: int = 0  # noqa: N815
+    """How long an `Auto` soak had run when all its checks were clear, which ended it."""
+    idle: str | None = None
+    """When the cluster showed stable's last replicas without traffic. `retireDelay` counts from here."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -441,6 +446,10 @@ class Health:
     """The last `PodHealth.disrupted_at`, so that one eviction excuses one loss."""
     blockedSince: str | None = None  # noqa: N815
     """When a pod was first seen with an error that keeps it from starting, and that will not go away."""
+    firstSoak: str | None = None  # noqa: N815
+    """When it first served a step. Its failed requests are added up from here."""
+    failedCheck: bool = False  # noqa: N815
+    """Whether a metric check has failed without a rollback. Every later round then soaks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -518,6 +527,7 @@ class State:
     """Stable's answers to the probes, if it stops before the candidate starts."""
     quietSteps: tuple[QuietStep, ...] = field(default=(), kw_only=True)  # noqa: N815
     """The steps that passed on low traffic. They are kept once their revision is stable."""
+    loadTests: tuple[LoadTest, ...] = field(default=(), kw_only=True)  # noqa: N815
     undecided: tuple[CheckVerdict, ...] = ()
     """Why probes have reached no verdict yet. Only reports read it."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
@@ -600,6 +610,14 @@ class State:
     @property
     def current_quiet_steps(self) -> tuple[QuietStep, ...]:
         return tuple(step for step in self.quietSteps if step.attempt == self.attempt)
+
+    @property
+    def test_requests(self) -> int:
+        """Return the size of the load test that the candidate has passed in this attempt, or 0."""
+        key = (self.candidate, self.attempt)
+        return max(
+            (test.passed for test in self.loadTests if (test.revision, test.attempt) == key), default=0
+        )
 
     @property
     def is_postponed(self) -> bool:

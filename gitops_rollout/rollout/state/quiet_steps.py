@@ -20,9 +20,13 @@ class QuietStep:
     repeatsProbe: bool = False  # noqa: N815  # a key of the rollout file
     probed: str = ""
     """When the repeated probe reached its verdict."""
+    testRequests: int = 0  # noqa: N815
+    """The size of the load test that the candidate had passed."""
 
 
 def describe_quiet_steps(steps: Sequence[QuietStep]) -> str:
     """Describe how little was measured: `low traffic: step canary passed on 3 requests`."""
     parts = (f"step {step.step} passed on {plural(step.requests, 'request')}" for step in steps)
-    return f"low traffic: {', '.join(parts)}" if steps else ""
+    tests = max((step.testRequests for step in steps), default=0)
+    basis = f", after a load test of {plural(tests, 'request')}" if tests else ""
+    return f"low traffic: {', '.join(parts)}{basis}" if steps else ""

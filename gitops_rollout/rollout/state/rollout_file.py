@@ -53,6 +53,7 @@ _OPTIONAL_FIELDS = {
     "promoted",
     "stableAnswers",
     "quietSteps",
+    "loadTests",
     "undecided",
     "approvedOnce",
     "superseded",
@@ -85,6 +86,8 @@ _OPTIONAL_GRAPH_FIELDS = (
     "liveCount",
 )
 _OPTIONAL_PROBE_FIELDS = (
+    "testRequests",
+    "load_test",
     "samples",
     "answered",
     "readings",
@@ -103,8 +106,18 @@ _OPTIONAL_PROBE_FIELDS = (
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),
-    "health": ("watched", "waitingSince", "nodes", "disruptedAt", "blockedSince"),
-    "since": ("progress", "traffic", "paused", "pausedSeconds", "pauses", "unsynced", "began"),
+    "health": ("watched", "waitingSince", "nodes", "disruptedAt", "blockedSince", "firstSoak", "failedCheck"),
+    "since": (
+        "progress",
+        "traffic",
+        "paused",
+        "pausedSeconds",
+        "pauses",
+        "unsynced",
+        "began",
+        "clearSeconds",
+        "idle",
+    ),
     "published": ("emptied", "failing", "awaitsPods", "diverted", "groups"),
     "routed": ("removed", "services"),
     "withdraw": ("unlisted",),

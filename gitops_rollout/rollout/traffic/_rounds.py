@@ -4,14 +4,15 @@ A round begins when stable gives up replicas, and ends when their successors car
 safe only between rounds.
 
 Stable's last replicas can stop only when they have no traffic. So the last round begins with the move to
-100%, and the step soaks before it, at the share of the candidate's replicas.
+100%. The candidate has soaked before that: in an earlier step, or else at the share of its replicas.
 
 `kind` must be configured for the state's strategy.
 """
 
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -83,6 +84,35 @@ def finishes_round(kind: Kind, state: State, gate: Gate | None) -> bool:
     if gate.weight is not None:
         return weight < carried_share(kind, state) and _has_begun(kind, state, gate.base_step)
     return gate.partition is not None and _has_unused_room(kind, state) and _has_begun(kind, state, gate.step)
+
+
+def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str]) -> bool:
+    """Return whether a gate is part of a further round of one of the `begun` steps, whose soak lies ahead."""
+    is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
+    if (
+        not is_limited
+        or not strategy_traits(kind).object_per_revision
+        or state.phase is not RolloutPhase.ROLLING_OUT
+    ):
+        return False
+    partition = state.partition or {}
+    targets = _step_partitions(kind, state)
+    unfinished = [name for name in begun if is_lower(targets.get(name, partition), partition)]
+    if not unfinished or gate.base_step not in (*unfinished, gates.DRAINED):
+        return False
+    # The last step's soak comes when stable is gone, which is too late for the rollout's only soak.
+    *earlier, last = gates.rollout_steps(kind, state)
+    remaining = gate.partition if gate.stable_replicas is None else gate.stable_replicas
+    if last.name in unfinished and not any((remaining or {}).values()):
+        return any(any(targets[step.name].values()) and _tests_as_much(step, last) for step in earlier)
+    return True
+
+
+def _tests_as_much(step: Step, last: Step) -> bool:
+    """Return whether a step soaks under users' traffic, with all checks of the last step."""
+    has_traffic = step.traffic is None or step.traffic.weight != 0
+    has_checks = {check.name for check in step.checks} >= {check.name for check in last.checks}
+    return has_traffic and has_checks and step.soak >= last.soak
 
 
 def carried_share(kind: Kind, state: State) -> int:
@@ -197,12 +227,19 @@ def _has_begun(kind: Kind, state: State, step: str) -> bool:
     """Return whether a step is the published one, or has got some of its replicas already."""
     if step == state.published.step:
         return True
-    controls = state.accepted.controls
-    partition = state.partition or {}
-    counts = {name: count for name, count in kind.counts(controls).items() if name in partition}
-    bounds = ReplicaBounds(counts, {}, min_candidate=kind.guarantees(controls).min_replicas)
-    reached = gates.step_partitions(kind, state, bounds).get(state.published.step or "", counts)
-    return is_lower(partition, reached)
+    reached = _step_partitions(kind, state).get(state.published.step or "", _partitioned_counts(kind, state))
+    return is_lower(state.partition or {}, reached)
+
+
+def _step_partitions(kind: Kind, state: State) -> Mapping[str, Thresholds]:
+    minimums = kind.guarantees(state.accepted.controls).min_replicas
+    bounds = ReplicaBounds(_partitioned_counts(kind, state), {}, min_candidate=minimums)
+    return gates.step_partitions(kind, state, bounds)
+
+
+def _partitioned_counts(kind: Kind, state: State) -> dict[str, int]:
+    counts = kind.counts(state.accepted.controls)
+    return {name: count for name, count in counts.items() if name in (state.partition or {})}
 
 
 def _stable_replicas(kind: Kind, state: State) -> dict[str, int]:

@@ -34,7 +34,11 @@ from gitops_rollout.rollout.state.facts import (
     Observation,
 )
 from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.metric_window import current_query_schedule
+from gitops_rollout.rollout.state.metric_window import (
+    Soak,
+    current_soak,
+    query_window_seconds,
+)
 from gitops_rollout.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
 from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest
@@ -233,29 +237,42 @@ class SimulatedObserver:
         return any(policy is not None and policy.proof is Proof.CLUSTER for policy in policies)
 
     def _with_check_results(self, observation: Observation) -> Observation:
-        """Add the results of the current step's metric checks, once they are due."""
+        """Add the results of the current step's metric checks."""
         location = self.world.location
         published = location.published_state(self.world.branch.head)
         if not isinstance(published, PublishedState):
             return observation
         state = published.file.state
-        schedule = current_query_schedule(
+        soak = current_soak(
             location.kind.under(state.strategy), location.key, published.history, state, self.world.now
         )
-        if schedule is None or not schedule.evaluation_times:
+        if soak is None:
             return observation
-        answer = Answer.YES if self.passes_checks(state.candidate) else Answer.NO
-        passed = {Fact(FactType.PASSED, check.name): answer for check in schedule.checks}
-        finding = None
-        if self._fails_most_requests(state.candidate):
-            finding = Finding(answer, "most requests fail", fails_most_requests=True)
-        elif answer is Answer.YES and self._has_low_traffic(state.candidate):
-            finding = Finding(answer, "low traffic", lacks_requests=True)
-        if finding is not None:
-            observation = replace(
-                observation, findings={**observation.findings, **dict.fromkeys(passed, finding)}
-            )
-        return replace(observation, answers={**observation.answers, **passed})
+        finding = self._judge(state.candidate, soak)
+        facts = [Fact(FactType.PASSED, check.name) for check in soak.checks]
+        return replace(
+            observation,
+            answers={**observation.answers, **dict.fromkeys(facts, finding.answer)},
+            findings={**observation.findings, **dict.fromkeys(facts, finding)},
+        )
+
+    def _judge(self, candidate: str | None, soak: Soak) -> Finding:
+        """A good candidate is clear as early as its policy allows. Other results take a query's window."""
+        passes = self.passes_checks(candidate)
+        is_quiet = self._has_low_traffic(candidate)
+        if passes and not is_quiet and all(map(soak.may_be_clear, soak.checks)):
+            return Finding(Answer.YES, "within its limit", is_clear=True)
+        if (
+            soak.ready is None
+            or not soak.query_schedule(soak.ready, query_window_seconds(soak.length)).evaluation_times
+        ):
+            return Finding(Answer.UNKNOWN, "still measuring", is_measuring=True)
+        answer = Answer.YES if passes else Answer.NO
+        if self._fails_most_requests(candidate):
+            return Finding(answer, "most requests fail", fails_most_requests=True)
+        if passes and is_quiet:
+            return Finding(answer, "low traffic", lacks_requests=True)
+        return Finding(answer, "within its limit" if passes else "beyond its limit")
 
     def _maybe_stale(self, observation: Observation) -> Observation:
         """Return the observation, or with the `stale-facts` fault sometimes the previous one."""

@@ -122,8 +122,11 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
     proven = plan.state.since.proven
     if belongs_to_step or proven is None or plan.state.phase is not RolloutPhase.ROLLING_OUT:
         return ""
+    if plan.gate.step in (step.name, merged) and plan.state.since.began:
+        return ""  # a further round under `maxSurge`, before the step's soak
+    soak = step.shortest_soak if plan.state.since.clearSeconds else step.soak
     early = (
-        parse_timestamp(proven) + timedelta(seconds=step.soak + plan.state.since.pausedSeconds)
+        parse_timestamp(proven) + timedelta(seconds=soak + plan.state.since.pausedSeconds)
         > service.last_pass_at
     )
     return f"{plan.gate.step} is open, but {step.name} has only been soaking since {proven}" if early else ""

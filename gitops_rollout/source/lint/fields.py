@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import at, mapping
+from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
 from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
@@ -129,6 +130,13 @@ def _every_step_sets(use: PolicyUse, attribute: str) -> bool:
     return bool(use.steps) and all(getattr(step, attribute) is not None for step in use.steps)
 
 
+def _cannot_end_early(use: PolicyUse, own_soak: str | None) -> bool:
+    """Return whether `Auto` shortens none of the steps that have it. `own_soak` is None if inherited."""
+    written = {step.name: step.soak for step in use.steps}
+    steps = [step for step in use.policy.steps if step.has_auto_soak and written.get(step.name) == own_soak]
+    return bool(steps) and not any(step.may_end_early(use.policy.proof) for step in steps)
+
+
 def _loses_checks_to_inherited_steps(use: PolicyUse) -> bool:
     """Return whether steps of another document replace the checks. `checks.py` covers one document."""
     _, written = use.documents_that_set("checks")[0]
@@ -160,6 +168,10 @@ def _has_operator_pool(use: PolicyUse) -> bool:
 _PARALLEL_ONLY = "it applies only to parallel rollouts; write strategy: Parallel, or remove it"
 _WHOLE = "under strategy Whole, the default, the operator updates the whole graph at once"
 _MANUAL = "the cluster is not watched under Manual proof; write proof: Cluster, or remove it"
+_NO_EVIDENCE = (
+    "soak: Auto ends early only under Cluster proof, with metric presets and no custom query. "
+    "Here it takes 10m; write a duration"
+)
 _OWN_VALUES = "every step has its own, which replaces this one; remove it here, or from the steps"
 _REPLACES = (
     "it replaces the inherited mapping as a whole, so entries left out here fall back to their defaults"
@@ -228,6 +240,8 @@ RULES: tuple[Rule, ...] = (
         f"{_WHOLE}; write strategy: Parallel, or remove it",
     ),
     Rule("soak", "soak", lambda use: use.policy.soak and _every_step_sets(use, "soak"), _OWN_VALUES),
+    Rule("soak", "soak", lambda use: _cannot_end_early(use, None), _NO_EVIDENCE),
+    Rule("steps", "steps", lambda use: _cannot_end_early(use, AUTO), _NO_EVIDENCE),
     Rule("gate", "gate", lambda use: _every_step_sets(use, "gate"), _OWN_VALUES),
     Rule(
         "cleanup",

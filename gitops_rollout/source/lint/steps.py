@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy._soak import format_soak
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Policy, ReplicasFrom, Step
 from gitops_rollout.api.problems import Problem
@@ -224,9 +224,8 @@ def describe_losses(skipped: Sequence[Step], taken: Step) -> str:
         # An external check applies from its step to the end of the rollout, so it is never lost.
         checks = [check.name for check in step.checks if not check.external and check not in taken.checks]
         lost += [f"check {name} of step {step.name}" for name in checks]
-        lost += (
-            [f"the {format_duration(step.soak)} soak of step {step.name}"] if step.soak > taken.soak else []
-        )
+        if step.soak > taken.soak or step.shortest_soak > taken.shortest_soak:
+            lost.append(f"the {format_soak(step.written_soak)} soak of step {step.name}")
     steps = (*skipped, taken)
     strictest = max(step.gate.strictness for step in steps)
     for step in steps:

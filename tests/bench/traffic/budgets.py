@@ -17,7 +17,6 @@ from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.onboarding.proposal.capacity import _fit_step
 from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.onboarding.proposal.policy_file import SOAK
 from gitops_rollout.onboarding.proposal.steps import weighted_steps
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.simulate.invariants.liveness import Liveness
@@ -89,7 +88,7 @@ class BudgetRollout(Rollout):
         surge = yaml.safe_load(capacity)["maxSurge"]
         steps = [_fit_step(step, {"": replicas}, surge).to_json() for step in weighted_steps(replicas)]
         policy = yaml.safe_load(source.attachments["policy.yaml"])
-        policy["spec"] |= {"steps": steps, "soak": SOAK, "checks": checks}
+        policy["spec"] |= {"steps": steps, "soak": "Auto", "checks": checks}
         return replace(source, attachments={"policy.yaml": json.dumps(policy).encode()}, states={})
 
     def _catch_up(self):

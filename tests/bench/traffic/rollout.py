@@ -7,21 +7,21 @@ shrinks after each soak. On both revisions, some requests are the client's mista
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import cache
-from itertools import islice
+from itertools import count, islice
 from math import inf
 from random import Random
 
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.starvation import has_timed_out
-from gitops_rollout.api.duration import parse_seconds
 from gitops_rollout.api.metrics.engines import Engine
+from gitops_rollout.api.policy._soak import FULL_AUTO_SECONDS
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
-from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.onboarding.proposal.policy_file import SOAK
 from gitops_rollout.onboarding.proposal.probe import _STRICT_PROBE_CHECK
 from gitops_rollout.onboarding.proposal.steps import weighted_steps
+from gitops_rollout.probe._load import run_load
 from gitops_rollout.probe.judge import Pair, run_probe
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.rollout.state.facts import Answer
@@ -34,12 +34,13 @@ from tests.shared import SHARED
 
 INTERVAL = 30
 QUIET_INTERVAL = 240
-"""A quiet rollout takes hours, so it is evaluated less often. An evaluation replays the time before it."""
+"""A quiet step can take hours, so it is evaluated less often after its soak."""
 BEFORE = 900
 """The seconds for which stable serves alone, before the rollout."""
 GIVE_UP_SECONDS = 4 * 3600
 """A rollout that has not ended after this time counts as undecided."""
 PROBE = Probe(max_ratio=_STRICT_PROBE_CHECK["maxRatio"])
+_LOAD_REQUEST = ProbeRequest("load", Api.COMPLETIONS, '{"prompt": "one"}')
 DEADLINE = BUILT_IN_POLICY.timeouts.progress
 MISTAKES, CANCELLED, CLIENT_TIMEOUT = 0.02, 0.03, 120
 STEP_SECONDS, PREFILL_SHARE = 0.015, 0.7
@@ -161,15 +162,18 @@ class Rollout:
             Pod(self.speed, self.old, 0, model=service.model) for _ in range(service.replicas)
         ]
         self.candidate_pods = []
+        self._batches = count()
 
-    def run(self, *, has_probe=True):
+    def run(self, *, has_probe=True, is_auto=True):
+        """Without `has_probe`, the candidate has passed it: only users' prompts meet its fault."""
+        self.is_auto = is_auto
         proposed = Checks(Engine.VLLM, rolls_back=True).to_json()
         checks = [check_from_model(CheckModel.model_validate(check)) for check in proposed]
         self._serve(BEFORE if self.service.per_minute is None else GIVE_UP_SECONDS)
         self.began = self.now
         for step in weighted_steps(self.service.replicas):
             self._grow(step.replicas(self.service.replicas))
-            if has_probe and (probed := run_probe(PROBE, self._send_probe)).answer is not Answer.YES:
+            if has_probe and (probed := self._probe()).answer is Answer.NO:
                 outcome = Outcome(probed.answer, step.name, 0, (f"probe: {probed.description}",))
                 break
             has_probe, self.weight = False, step.weight
@@ -190,6 +194,23 @@ class Rollout:
                 Pod(speed, self.new, self.now, caches=candidate.caches, model=model, random=self.random)
             )
 
+    def _probe(self):
+        """A new pod fails only if it does so three times."""
+        for _ in range(3):
+            found = run_probe(PROBE, self._send_probe)
+            if found.answer is Answer.YES and self.is_auto:
+                found = run_load(_LOAD_REQUEST, self._send_load, timeout=PROBE.timeout, limit=0.01)
+            if found.answer is not Answer.NO:
+                break
+        return found
+
+    def _send_load(self, calls):
+        random = Random(
+            f"{self.random.getstate()[1][:4]} {next(self._batches)}"
+        )  # the traffic stays the same
+        fails = (random.random() < self.candidate.share for _ in calls)
+        return [_PROBE_REPLIES[self.candidate.fault] if failed else Reply(seconds=0.5) for failed in fails]
+
     def _send_probe(self, call, _):
         if call.api is Api.MODELS:
             return Pair(*[Reply(models=("chat",))] * 2)
@@ -208,10 +229,11 @@ class Rollout:
         return self.candidate.fault if self.random.random() < self.candidate.share else None
 
     def _soak(self, name, checks):
-        start, length = self.now, int(parse_seconds(SOAK))
+        start, length = self.now, FULL_AUTO_SECONDS
         end = start + length + max(check.warmup or 0 for check in checks)
         while True:
-            self._serve(INTERVAL if self.service.per_minute is None else QUIET_INTERVAL)
+            is_late = self.service.per_minute is not None and self.now >= end
+            self._serve(QUIET_INTERVAL if is_late else INTERVAL)
             soak = Soak(SUBJECT, tuple(checks), length, start, start, self.now)
             soak = replace(
                 soak,
@@ -219,12 +241,18 @@ class Rollout:
                 weight=self.weight,
                 weight_since=start,
                 has_probe=True,
+                is_sequential=self.is_auto,
+                is_last=self.weight == 100,
+                first_soak=self.began,
+                test_requests=300,
             )
             findings = {check.name: evaluate_check(check, soak, self._query) for check in checks}
             answers = {finding.answer for finding in findings.values()}
             if Answer.NO in answers or (self.now >= end + DEADLINE and self._has_timed_out(soak, findings)):
                 verdict = Answer.NO
-            elif answers == {Answer.YES} and self.now >= end:
+            elif answers == {Answer.YES} and (
+                self.now >= end or all(found.is_clear for found in findings.values())
+            ):
                 verdict = Answer.YES
             elif self.now >= self.began + GIVE_UP_SECONDS:
                 verdict = Answer.UNKNOWN

@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import bypassed_checks
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate
 from gitops_rollout.rollout.state.inputs import Command, PlanInput, Presence, PublishedPlanInput
-from gitops_rollout.rollout.state.metric_window import soak_seconds
+from gitops_rollout.rollout.state.metric_window import needed_soak_seconds
 from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.timestamps import format_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -134,7 +134,7 @@ def _describe_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate, target: 
     required = timing.required_soak_seconds(inputs, builder, gate)
     if step is None or (target == step.name and not required):
         return ""
-    length = max(required, soak_seconds(step, builder.policy.proof))
+    length = max(required, needed_soak_seconds(state, step))
     awaits_traffic = gate.step == f"{step.name}{gates.TRAFFIC_SUFFIX}" and not required
     soak_end = None if awaits_traffic else soak_ends_at(state, length)
     if (observed or awaits_traffic) and length and soak_end is None:

@@ -15,6 +15,7 @@ from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.observation import checks
+from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict, single_line
 from gitops_rollout.rollout.state.external_checks import (
@@ -133,7 +134,7 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             builder = builder.report_changed_answers(verdict)
         earlier = undecided_result(state, name)
         if result.answer is not Answer.UNKNOWN:
-            builder = _store(inputs, builder, verdict)
+            builder = _store(inputs, _store_load_test(inputs, builder, result.load_test), verdict)
         elif earlier is None or earlier.reason != verdict.reason:
             verdict = replace(verdict, at=(earlier.at if earlier else "") or result.since)
             builder = builder.with_state(undecided=(*_undecided_besides(builder.state, name), verdict))
@@ -154,6 +155,18 @@ def forget_outdated_failures(builder: PlanBuilder, before: State) -> PlanBuilder
 
 def _undecided_besides(state: State, name: str) -> tuple[CheckVerdict, ...]:
     return tuple(found for found in state.undecided if found.attempt == state.attempt and found.check != name)
+
+
+def _store_load_test(inputs: PlanInput, builder: PlanBuilder, test: LoadTest | None) -> PlanBuilder:
+    state = builder.state
+    if test is None or state.offered is None:
+        return builder
+    now = format_timestamp(inputs.now)
+    test = replace(test, revision=state.offered, attempt=state.attempt, start=test.start or now, end=now)
+    kept = (
+        other for other in state.loadTests if other.revision == state.stable or other.attempt == state.attempt
+    )
+    return builder.with_state(loadTests=(*kept, test))
 
 
 def _store_answers(builder: PlanBuilder, answers: StableAnswers) -> PlanBuilder:

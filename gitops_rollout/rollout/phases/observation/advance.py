@@ -17,6 +17,7 @@ from datetime import timedelta
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases._soak_demand import find_soak_demand
 from gitops_rollout.rollout.phases._waking import starts_no_pods
 from gitops_rollout.rollout.phases.observation import (
     _idle_replicas,
@@ -235,8 +236,14 @@ def _unproven_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) 
     """Return the facts that a gate still waits for. Under Manual proof there are none to observe."""
     if gate is None or builder.policy.proof is not Proof.CLUSTER:
         return ()
-    needs_soak = bool(timing.required_soak_seconds(inputs, builder, gate))
-    missing_for_soak = soak.missing_for_soak(inputs, builder) if needs_soak else ()
+    demand = find_soak_demand(inputs, builder, gate)
+    needs_soak = demand.soak > 0
+    # Between rounds too, the cluster must first show the last round's replicas and traffic.
+    missing_for_soak = (
+        soak.missing_for_soak(inputs, builder) if needs_soak or demand.is_between_rounds else ()
+    )
+    if soak.awaits_retire_delay(inputs, builder, gate):
+        missing_for_soak = inputs.observation.missing(transitions.soak_facts(builder.state)) or (LIVE,)
     return (
         _missing_transition_facts(inputs, builder, gate)
         or missing_for_soak

@@ -11,7 +11,7 @@ from gitops_rollout.rollout.state.external_checks import blocking_checks, passed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.rollout.state.gate import Gate, current_step
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.metric_window import metric_checks
+from gitops_rollout.rollout.state.metric_window import is_last_soak, metric_checks
 from gitops_rollout.rollout.state.model import Rejected
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.quiet_steps import QuietStep, describe_quiet_steps
@@ -69,9 +69,19 @@ def record_quiet_step(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | 
     soak = state.since.proven
     if not counts or soak is None or any(step.soak == soak for step in state.current_quiet_steps):
         return None
-    repeated = passed_probes(state)
+    # Minutes after the load test, only the step that ends stable is worth another probe.
+    is_last = is_last_soak(inputs.kind, state)
+    repeated = [] if state.since.clearSeconds and not is_last else passed_probes(state)
     now = format_timestamp(inputs.now)
-    step = QuietStep(state.published.step or "", state.attempt, soak, max(counts), now, bool(repeated))
+    step = QuietStep(
+        state.published.step or "",
+        state.attempt,
+        soak,
+        max(counts),
+        now,
+        bool(repeated),
+        testRequests=state.test_requests,
+    )
     return builder.with_state(
         quietSteps=(*state.current_quiet_steps, step),
         verdicts=tuple(verdict for verdict in state.verdicts if verdict not in repeated),

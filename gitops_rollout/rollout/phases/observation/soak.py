@@ -9,17 +9,20 @@ The clock is stored in `State.since`:
 - `paused`: when the current pause began, or None.
 - `pausedSeconds`: the total length of earlier pauses, by which the end is postponed.
 - `pauses`: how often it was paused.
+- `clearSeconds`: its length, if it has ended early.
 """
 
 from dataclasses import replace
 
+from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import timing
+from gitops_rollout.rollout.phases._soak_demand import find_soak_demand, has_failing_check, list_check_facts
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact
 from gitops_rollout.rollout.state.gate import Gate, current_step
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.metric_window import soak_seconds
+from gitops_rollout.rollout.state.metric_window import needed_soak_seconds
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp, soak_ends_at
 
 MAX_PAUSES = 10
@@ -32,16 +35,65 @@ def track_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Pl
 
     Example: a 10-minute soak starts at 12:00. A pod is not ready from 12:04 to 12:06, so it ends at 12:12.
     """
-    state, since = builder.state, builder.state.since
-    step = current_step(inputs.kind, state)
+    step = current_step(inputs.kind, builder.state)
     if step is None or builder.rolling_back:
         return builder
-    step_seconds = soak_seconds(step, builder.policy.proof)
+    builder = _remember_failure(inputs, builder, step)
+    builder = _run_clock(inputs, builder, step, gate)
+    return _start_retire_delay(inputs, _end_if_clear(inputs, builder, step), gate)
+
+
+def _remember_failure(inputs: PlanInput, builder: PlanBuilder, step: Step) -> PlanBuilder:
+    """Each round restarts the checks, so one that has failed under `onFailure: Hold` would hold nothing."""
+    health = builder.state.health
+    if health is None or builder.policy.capacity.max_surge is None or not has_failing_check(inputs, step):
+        return builder
+    return builder.with_state(health=replace(health, failedCheck=True))
+
+
+def _end_if_clear(inputs: PlanInput, builder: PlanBuilder, step: Step) -> PlanBuilder:
+    """End an `Auto` soak once all its checks are clear at the same time."""
+    state = builder.state
+    start = soak_ends_at(state, 0)
+    if start is None or not builder.rolling_out or not step.may_end_early(builder.policy.proof):
+        return builder
+    seconds = int((inputs.now - start).total_seconds())
+    findings = map(inputs.observation.findings.get, list_check_facts(step))
+    is_clear = all(finding and finding.answer is Answer.YES and finding.is_clear for finding in findings)
+    if not is_clear or not step.shortest_soak <= seconds < needed_soak_seconds(state, step):
+        return builder
+    # A candidate that has crashed once needs time to do so again, which the health rules wait for.
+    pods = inputs.observation.pods
+    if (state.health and state.health.interruptions) or (pods and pods.restarts):
+        return builder
+    return builder.with_state(since=replace(state.since, clearSeconds=seconds))
+
+
+def _start_retire_delay(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder:
+    state = builder.state
+    if not awaits_retire_delay(inputs, builder, gate) or inputs.observation.missing(
+        transitions.soak_facts(state)
+    ):
+        return builder
+    return builder.with_state(since=replace(state.since, idle=format_timestamp(inputs.now)))
+
+
+def awaits_retire_delay(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
+    """Return whether a gate needs the clock `since.idle`, and that has not started."""
+    is_unset = builder.policy.retire_delay > 0 and builder.state.since.idle is None
+    return is_unset and gate is not None and find_soak_demand(inputs, builder, gate).idle > 0
+
+
+def _run_clock(inputs: PlanInput, builder: PlanBuilder, step: Step, gate: Gate | None) -> PlanBuilder:
+    state = builder.state
+    since = state.since
+    step_seconds = needed_soak_seconds(state, step)
     # `step_seconds` is the step's own soak. `seconds_before_gate` is the soak that the next gate demands, and
     # 0 also means "do not start or resume now". Example: step `half` has its replicas, and the next gate,
     # `half-traffic`, sends them requests. There is nothing to soak until that gate is taken.
     if gate is not None:
-        seconds_before_gate = timing.required_soak_seconds(inputs, builder, gate)
+        demand = find_soak_demand(inputs, builder, gate)
+        seconds_before_gate = demand.soak or (step_seconds if demand.is_between_rounds else 0)
     else:
         # No gate is due. `loweredFrom` is set while the candidate's traffic is reduced because it lost
         # replicas. It is then not serving the full step, so the soak must not start or resume.
@@ -71,7 +123,11 @@ def track_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Pl
 def _start_or_resume(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     since = builder.state.since
     if since.proven is None or since.paused is None:
-        return builder.with_state(since=replace(since, proven=format_timestamp(inputs.now)))
+        now = format_timestamp(inputs.now)
+        health = builder.state.health
+        if health and (since.began or any(step.has_auto_soak for step in builder.policy.steps)):
+            health = replace(health, firstSoak=health.firstSoak or now)
+        return builder.with_state(since=replace(since, proven=now), health=health)
     pause = max(0, int((inputs.now - parse_timestamp(since.paused)).total_seconds()))
     return builder.with_state(since=replace(since, paused=None, pausedSeconds=since.pausedSeconds + pause))
 

@@ -34,7 +34,7 @@ FIRST, GOOD, SLOW, ABORTED = MODELS = "chat-v1", "chat-v2", "chat-v3", "chat-v4"
 SHORTER = {
     "models/chat-rollout.yaml": {
         "  - {name: canary, replicas: 25%, traffic: {weight: 10}}\n": "",
-        "soak: 10m": "soak: 40s",
+        "soak: Auto": "soak: 40s",
         "warmup: 2m": "warmup: 5s",
     },
     "install/service/gitops-rollout.yaml": {"interval: 30s": "interval: 10s"},

@@ -1,0 +1,93 @@
+"""Let a preset pass under `soak: Auto` although its own requests do not rule out a regression.
+
+A quiet service passes on the probe's load test, if its users' requests show no sign of a fault. The load test
+cannot show a fault that depends on their prompts or on the route. So a step still waits for as many of their
+requests as it can expect in a useful time.
+"""
+
+from dataclasses import replace
+
+from gitops_rollout.analysis.low_traffic import _USUAL_REQUESTS, _forecast_rate, judge_low_traffic
+from gitops_rollout.analysis.preset_check import _LONG_BASELINE, SLICE_SECONDS, grid_before
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid
+from gitops_rollout.analysis.significance import MIN_REQUESTS
+from gitops_rollout.analysis.sizing_load import evaluate_under_load
+from gitops_rollout.api.metrics.pod_selectors import MetricSource
+from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.policy.checks import Check, LowTraffic
+from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.metric_window import Soak
+
+_CLEAR_REQUESTS = 60
+"""About this many requests make a step before the last one clear."""
+_FEW_REQUESTS = 8
+"""A candidate that fails half of its requests answers this many once in 256 times."""
+_LONGEST_SOAKS = 3
+"""The soaks after which `lowTraffic: Pass` ends a step anyway."""
+
+
+def pass_without_waiting(
+    check: Check, source: MetricSource, soak: Soak, query: Query, finding: Finding
+) -> Finding:
+    """Return a pass, or else `finding`, which has neither failed nor is clear."""
+    if finding.answer is Answer.YES and soak.now >= soak.ends_at(check):
+        return replace(finding, is_clear=True)
+    passed = _pass_on_load_test(check, source, soak, query, finding)
+    return passed or _keep_early_pass(check, source, soak, query, finding)
+
+
+def may_rely_on_load_test(check: Check, soak: Soak) -> bool:
+    is_allowed = check.low_traffic is LowTraffic.PASS and soak.test_requests >= _USUAL_REQUESTS
+    return is_allowed and soak.may_be_clear(check, measured=0)
+
+
+def _pass_on_load_test(
+    check: Check, source: MetricSource, soak: Soak, query: Query, finding: Finding
+) -> Finding | None:
+    if not may_rely_on_load_test(check, soak) or finding.requests >= _USUAL_REQUESTS:
+        return None
+    needed = _count_needed_requests(check, soak, query)
+    if needed is None:
+        return None
+    undecided = replace(finding, answer=Answer.UNKNOWN)
+    sample = judge_low_traffic(check, source, replace(soak, has_ended_early=True), query, undecided)
+    # A few slow answers may come from a cold cache, and the next step has more to judge by.
+    is_sound = sample.is_clear or (check.preset is not Preset.ERRORS and not soak.is_last and not needed)
+    if sample.answer is not Answer.YES or not (
+        soak.has_ended_early or (is_sound and sample.requests >= needed)
+    ):
+        return None
+    description = f"{sample}; it passed {soak.test_requests} test requests before its traffic"
+    return replace(sample, description=description, is_clear=True)
+
+
+def _count_needed_requests(check: Check, soak: Soak, query: Query) -> int | None:
+    """Return the users' requests that the step waits for; None if it can expect a full verdict."""
+    if not soak.is_last and soak.now >= soak.ends_at(check):
+        return 0  # as when pooled connections stay with stable
+    rate, _ = _forecast_rate(check, soak, grid_before(soak.now, soak), query)
+    seconds = soak.length * (_LONGEST_SOAKS if soak.is_last else 1)
+    if rate is None or rate * seconds >= (_USUAL_REQUESTS if soak.is_last else _CLEAR_REQUESTS):
+        return None
+    few = _FEW_REQUESTS if soak.is_last else MIN_REQUESTS
+    if soak.is_last and rate * seconds < few:  # it may only be between two conversations
+        hours = TimeGrid.between(soak.now - _LONG_BASELINE, soak.now, 4 * SLICE_SECONDS)
+        rate = _forecast_rate(check, soak, hours, query)[0] or 0
+    return few if rate * seconds >= few else 0
+
+
+def _keep_early_pass(
+    check: Check, source: MetricSource, soak: Soak, query: Query, finding: Finding
+) -> Finding:
+    """Keep a check passed until its requests suggest a fault, so that chance does not close an open gate."""
+    if (
+        check.preset is None
+        or not soak.has_ended_early
+        or finding.answer is Answer.YES
+        or not finding.is_measuring
+    ):
+        return finding
+    sample = evaluate_under_load(
+        check, check.preset, source, replace(soak, small_sample=finding.requests), query
+    )
+    return sample if sample.answer is Answer.YES else finding
