@@ -124,3 +124,19 @@ def test_a_canary_that_keeps_the_gpu_is_a_violation(monkeypatch):
         ("resting", "capacity-is-kept")
     ]
     assert set(resting.world.meter.excused) == {Excuse.MAKING_ROOM}
+
+
+def test_a_canary_gives_way_to_an_evicted_recreate_candidate_with_all_traffic():
+    pool = GpuPool(0)
+    policy = {"proof": "Cluster", "capacity": {}, "steps": [{"replicas": "100%"}], "soak": "5h"}
+    policy = with_service_route(policy, "deployment") | {"strategy": "Recreate", "capacity": None}
+    recreated = Member(build_source("recreated", "deployment", 1, policy), pool)
+    canary = Member(source("canary", "deployment"), pool)
+    canary.review_time = 2 * LOAD_TIME
+    fleet = Fleet((), pool, [canary, recreated], is_eager=False)
+    fleet.run(hours=3, until=lambda: canary.world.scheduler.pending)
+    assert recreated.world.snapshot.state.published.traffic_percent == 100
+    evict(recreated.simulation)
+    fleet.run(hours=0.2)
+    assert canary.world.snapshot.state.is_postponed
+    assert (recreated.world.scheduler.pending, fleet.violations) == ({}, [])

@@ -91,7 +91,7 @@ class ManagedPods:
         key = rollout.key
         state = rollout.state
         kind = self.kinds[key].under(state.strategy)
-        if state.candidate is None:
+        if state.candidate is None or state.shares_object:
             return []
         if not is_parallel(state.strategy):
             if not rollout.room.is_controller_surging and not (state.is_postponed and not kind.splits):
