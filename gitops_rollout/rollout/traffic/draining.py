@@ -85,7 +85,7 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if is_undersized and (not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)):
         return _wait_for_replicas(inputs, builder, stable_capacity.restore_replicas(inputs, builder))
     if is_stable_unbound(state) or _was_stable_down(builder):
-        return wait_for_stable_binding(inputs, builder)
+        return wait_for_stable_binding(inputs, stable_capacity._protect_replicas(inputs, builder))
     return remove_candidate_traffic(inputs, builder)
 
 

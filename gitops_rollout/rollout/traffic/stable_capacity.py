@@ -32,8 +32,16 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         # The candidate must keep a ready replica, so the partition must protect those below it, too. Kthena
         # does not count a protected replica that is starting towards maxUnavailable, and would take down
         # another. So all are protected for now, which also keeps the step from replacing more of stable.
-        return _with_partition(builder, {name: split.total for name, split in splits.items()})
+        return _protect_replicas(inputs, builder)
     return _revert_upper_half(inputs, builder)
+
+
+def _protect_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Keep stable's template, which a rollback publishes while it waits, from replacing any replica."""
+    if not builder.rolling_back or not strategy_traits(inputs.kind).rolls_back_by_template:
+        return builder
+    splits = routing.component_splits(inputs.kind, builder.history, builder.state)
+    return _with_partition(builder, {name: split.total for name, split in splits.items()})
 
 
 def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
