@@ -23,6 +23,7 @@ def _no_pauses(monkeypatch):
 
 @pytest.mark.parametrize("fault", ["broken", "unloadable"])
 @pytest.mark.parametrize(("model", "loaded"), [(CHAT, []), (OLD, []), (OLD, [CHAT]), (ADDED, [CHAT])])
+@pytest.mark.sampled(8)
 def test_dead_model_does_not_pass(compare, model, loaded, fault):
     result = compare(Ollama(STORE, [*loaded]), Ollama((ADDED, *STORE), **{fault: (model,)}))
     assert result.answer in ((NO, UNKNOWN) if loaded else (NO,))
@@ -51,6 +52,7 @@ def test_verdict_names_the_models_beyond_the_budget(compare, monkeypatch):
 
 
 @pytest.mark.parametrize("loaded", [CHAT, OLD, ADDED])
+@pytest.mark.sampled(3)
 def test_candidate_with_users_keeps_its_model(compare, loaded):
     candidate = Ollama((*STORE, ADDED), [loaded])
     result = compare(Ollama(STORE, [CHAT]), candidate, has_users=True)
@@ -75,6 +77,7 @@ def test_empty_stable_lets_only_a_sound_candidate_pass(compare):
     ("tells", "words"),
     [(("context_length",), "512 tokens instead of 4096"), (("usage",), "truncates"), ((), "recalls nothing")],
 )
+@pytest.mark.sampled(3)
 def test_shorter_context_must_be_declared(compare, tells, words):
     pods = Ollama(STORE, tells=tells), Ollama(STORE, tells=tells, context=512)
     result = compare(*pods)

@@ -138,3 +138,13 @@ def test_merge_accepts_the_reasoning_that_a_flag_predicts(is_accepted):
 
     assert result.answer is (Answer.YES if is_accepted else Answer.NO), result
     assert ("answerChanges" in result.description) != is_accepted
+
+
+def test_merge_accepts_the_context_that_each_slot_of_llama_cpp_gets():
+    def revision(name, context):
+        text = {"containers": [{"command": ["llama-server", "-c", context, "-np", "4"]}]}
+        return Revision(name, name, 1, text, NO_INJECTION, "")
+
+    history = History((revision("old", "16384"), revision("new", "8192")))
+    state = SimpleNamespace(stable="old", candidate="new", affectsClients="new")
+    assert allow_accepted_changes(Probe(), history, state).context_length == 2048

@@ -48,7 +48,7 @@ def external_check_lines(checks: Sequence[ExternalCheck], cli_target: str, *, ru
         yield from ("", f"External checks of {checks[0].revision}, attempt {checks[0].attempt}:")
     for check in checks:
         verdict = check.verdict
-        reason = f", {code_span(break_autolinks(mask_text(check.reason)), 500)}" if check.reason else ""
+        reason = f", {code_span(break_autolinks(mask_text(check.reason)), 2000)}" if check.reason else ""
         yield f"- {check.name}: {_describe_state(check)}{reason}"
         yield from (f"  - {code_span(sample, 500)}" for sample in check.samples)
         if verdict and verdict.link:
