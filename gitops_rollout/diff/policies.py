@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, Policy
 
@@ -81,6 +82,8 @@ def _flatten_steps(policy: Policy) -> dict[str, Object]:
     steps = {}
     for step in map(mapping, sequence(policy.to_json()["steps"])):
         settings = {key: value for key, value in step.items() if key not in ("name", "replicas")}
+        if settings.pop("autoSoak", None):
+            settings["soak"] = AUTO
         steps[text(step["name"])] = dict(_flatten("", settings))
     return steps
 

@@ -11,7 +11,11 @@ _LOWEST_LIMIT = 0.01
 def find_load_obstacle(finder: TargetFinder, *, stable_serves: bool) -> str:
     state = finder.state
     if state.published.traffic_percent or not state.has_route:
-        return "the candidate serves clients already"
+        return (
+            "it passed one before its traffic"
+            if state.test_requests
+            else "the candidate serves clients already"
+        )
     if state.runs_without_stable or not stable_serves:
         return "nothing would serve meanwhile"
     if not finder.kind.splits or any(

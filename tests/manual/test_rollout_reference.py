@@ -30,6 +30,7 @@ PROBE_FIELDS = {
     "ignoredModels",
     "vectorLength",
     "contextLength",
+    "loadTest",
     "compareAnswers",
     "answerChanges",
     "timeout",

@@ -1,16 +1,18 @@
 """Choose the pod and the port that the probe calls."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 import yaml
 
 from gitops_rollout import sdk
+from gitops_rollout.probe._load_conditions import find_load_obstacle
 from gitops_rollout.probe.targets import NoTarget, TargetFinder
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.rollout.state.facts import ObservedPod, PodState
-from gitops_rollout.rollout.state.model import Accepted, Identity, Routed, Since, State
+from gitops_rollout.rollout.state.model import Accepted, Identity, Published, Routed, Since, State
 from gitops_rollout.traffic.pools import build_pool
 from tests.project.checkout import ROOT
 
@@ -45,8 +47,12 @@ def files():
     )
 
 
-def find(folder, documents, components, address="10.0.0.1", revisions=("new",)):
-    """Return the candidate's target among one Ready pod of each component, which is named after it."""
+def find(*arguments, **options):
+    return build_finder(*arguments, **options).find("new")
+
+
+def build_finder(folder, documents, components, address="10.0.0.1", revisions=("new",)):
+    """The candidate has one Ready pod of each component, which is named after it."""
     (folder / "all.yaml").write_text(yaml.dump_all(documents.values()))
     specs = sdk.load_specs(folder)
     assert specs.problems == ()
@@ -75,7 +81,7 @@ def find(folder, documents, components, address="10.0.0.1", revisions=("new",)):
         }
         for name in components
     }
-    return TargetFinder(kind, key, History((revision,)), state, observed, live).find("new")
+    return TargetFinder(kind, key, History((revision, replace(revision, id="old"))), state, observed, live)
 
 
 @pytest.mark.parametrize(("engine", "answers_alone"), [("vLLM", True), ("SGLang", False)])
@@ -141,3 +147,17 @@ def test_ollama_may_still_pull_its_models_when_it_answers_http(tmp_path, files):
     assert not find(tmp_path, files.documents, ["server"]).proves_loaded
     files.pod["containers"][0]["readinessProbe"] = {"exec": {"command": ["ollama", "show", "chat"]}}
     assert find(tmp_path, files.documents, ["server"]).proves_loaded
+
+
+def test_load_test_needs_a_candidate_without_clients_or_autoscaler_beside_a_serving_stable(tmp_path, files):
+    def build(**options):
+        return build_finder(tmp_path, files.documents, [files.roles[0]["name"]], **options)
+
+    finder = build()
+    assert find_load_obstacle(finder, stable_serves=True) == ""
+    assert "nothing would serve" in find_load_obstacle(finder, stable_serves=False)
+    weighted = replace(finder, state=replace(finder.state, published=Published(weight=10)))
+    assert "serves clients" in find_load_obstacle(weighted, stable_serves=True)
+    assert "stable's clients" in find_load_obstacle(build(revisions=("old", "new")), stable_serves=True)
+    files.rollout["spec"] |= {"replicasFrom": "Cluster", "proof": "Cluster"}
+    assert "autoscaler" in find_load_obstacle(build(), stable_serves=True)

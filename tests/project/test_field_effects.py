@@ -58,7 +58,7 @@ REFUSED_WHERE_UNUSED = {
     "RolloutModel": "proof strategy parking deletion replicasFrom policyRef route gateway routerPolicy",
     "StepModel": "traffic",
     "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
-    "contextLength compareAnswers",
+    "contextLength compareAnswers loadTest",
     "ProbeKeyModel": "namespace workload keyFile",
     "GatewayModel": "parentRefs hostnames matches component backend",
     "ReleaseGroupModel": "components",
@@ -72,7 +72,7 @@ REFUSED_WHERE_UNUSED = {
 WARNED_ELSEWHERE = {
     "SettingsModel": "notify",  # SETTING_INEFFECTIVE under `once`
     "PipelineModel": "after knownFields relaxedRules confirmDeletion",  # the name matches nothing
-    "RolloutModel": "workload steps failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
+    "RolloutModel": "workload failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
     "StepModel": "replicas soak gate checks",
     "TrafficModel": "header weight",
     "CheckModel": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic"

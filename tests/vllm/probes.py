@@ -146,3 +146,23 @@ def test_unrelated_vectors_pass_with_a_warning(probe):
     finding = probe("embedding", {"seed": 1})
     assert finding.answer is Answer.YES, finding.description
     assert "index" in finding.description
+
+
+@pytest.mark.parametrize(
+    ("model", "changes", "remark"),
+    [
+        ("chat", {}, "are like stable's (distance 0.000"),
+        ("chat", {"confidence": 0.6}, "differ from stable's (distance 0.2"),
+        ("base", {"confidence": 0.6}, "differ from stable's (distance 0.2"),
+        ("embedding", {}, "answers for 1"),
+    ],
+    ids=str,
+)
+def test_log_probabilities_are_compared_and_the_load_is_served(vllm, stable, model, changes, remark):
+    with vllm.serve(replace(STABLE[model], **changes)) as (candidate,):
+        send = connect(stable(model), candidate)
+        finding = run_probe(
+            Probe(compare_answers=True, load_test=True), send, send_batch=send.__self__.send_batch
+        )
+    assert (finding.answer, remark in finding.description) == (Answer.YES, True), finding.description
+    assert (finding.answers_changed, finding.load_test.passed >= 100) == (bool(changes), True)

@@ -15,14 +15,14 @@ WITH_TOOLS = Script(flags=TOOLS)
 SPECULATING = Script(flags=SPECULATION, step=0.16)  # a longer step also delays the first token
 EMBEDDING = Script("embedding")
 GOOD = {
-    "identical": Case(WITH_TOOLS, WITH_TOOLS, clients.mixed),
+    "identical": Case(WITH_TOOLS, WITH_TOOLS, clients.mixed, soak="Auto"),
     # Stable's steps end just below the bucket edge of 150 ms.
     "tenth-slower": Case(candidate=Script(step=0.132)),
     "quarter-slower": Case(candidate=Script(step=0.15)),
     "speculation-on": Case(candidate=SPECULATING),
     "same-embeddings": Case(EMBEDDING, EMBEDDING, clients.embeddings),
     "quiet": Case(rate=3 / 60, soak="1m"),
-    "idle": Case(rate=0, soak="1m"),
+    "idle": Case(rate=0, soak="Auto"),
 }
 CASES = GOOD | {
     "garbage": Case(candidate=Script(repeats="!")),

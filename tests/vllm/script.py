@@ -32,6 +32,8 @@ class Script:
     """More arguments of `vllm serve`."""
     step: float = 0.12
     """The seconds of an engine step. Each varies by up to a fifth."""
+    confidence: float = 0.8
+    """The probability of each generated token."""
     accepts_drafts: bool = True
     repeats: str = ""
     """A token that fills every answer up to its limit."""

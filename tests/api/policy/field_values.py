@@ -7,6 +7,7 @@ PROPERTIES = RolloutModel.model_json_schema()["properties"]
 NOT_MERGED = {"workload", "policyRef", "route", "gateway", "adopt"}
 EXAMPLES = {
     "steps": [["50%", "100%"]],
+    "soak": ["0s", "7m", "Auto"],
     "checks": [["errors"]],
     "capacity": [{"maxSurge": 1}, {"maxUnavailable": 1}],
     "timeouts": [{name: "7m"} for name in TimeoutsModel.model_json_schema()["properties"]],

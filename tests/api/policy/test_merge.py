@@ -11,6 +11,7 @@ from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge
 from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, RolloutPolicy, StepFields
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion, GateMode, Proof, Step
 from gitops_rollout.api.policy.steps import Share
+from gitops_rollout.api.policy.weakening import find_weakenings
 from gitops_rollout.api.workload import WorkloadKey
 
 CHAT = WorkloadKey("serving", "ModelServing", "chat")
@@ -146,3 +147,12 @@ def test_origins_show_the_safe_values_after_a_conflict() -> None:
     assert (shown["gate"], shown["deletion"]) == (("Merge", fallback), ("Gate", fallback))
     assert (shown["soak"], shown["routerPolicy"][1]) == (("1m", LEVELS[1]), "built-in")
     assert (result.policy.steps[0].gate, result.policy.deletion) == (GateMode.MERGE, Deletion.GATE)
+
+
+def test_a_written_soak_stays_a_minimum_beside_an_inherited_auto():
+    def with_soak(soak):
+        return merged(PolicyFields(steps=HALF), PolicyFields(soak=soak), *[PolicyFields()] * 3).policy
+
+    assert [step.written_soak for step in with_soak("Auto").steps] == ["Auto", 7]
+    assert find_weakenings([with_soak(600)], with_soak("Auto"), {}) == ("soak 10m → Auto at step half",)
+    assert find_weakenings([with_soak("Auto")], with_soak(600), {}) == ()

@@ -37,6 +37,7 @@ CHECK_EDITS = {
     "renamedModels": (PROBE, {"a": "b"}, {"a": "c"}, "b → c"),
     "ignoredModels": (PROBE, ["a"], ["*"], '["a"] → ["*"]'),
     "contextLength": (PROBE, 512, 1024, "512 → 1024"),
+    "loadTest": (PROBE, True, False, "loadTest"),
     "compareAnswers": (PROBE, True, False, "compareAnswers"),
     "vectorLength": (PROBE, 384, 768, "384 → 768"),
     "answerChanges": (PROBE, ["noTools"], ["noUsage"], '["noTools"] → ["noUsage"]'),

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain, islice, repeat
 
+import numpy as np
 import torch
 from tokenizers import Tokenizer
 from vllm.v1.kv_cache_interface import FullAttentionSpec
-from vllm.v1.outputs import DraftTokenIds, ModelRunnerOutput
+from vllm.v1.outputs import DraftTokenIds, LogprobsLists, ModelRunnerOutput
 from vllm.v1.worker.worker_base import CompilationTimes, WorkerBase
 
 from tests.vllm.script import Script
@@ -21,6 +22,7 @@ class _Request:
     uncomputed: int
     has_schema: bool
     answer: Iterator[int] | None = None
+    is_scored: bool = False
 
 
 class ScriptedWorker(WorkerBase):
@@ -58,10 +60,13 @@ class ScriptedWorker(WorkerBase):
             prompt = new.prompt_token_ids
             has_schema = bool(new.sampling_params and new.sampling_params.structured_outputs)
             self.requests[new.req_id] = _Request(prompt, len(prompt) - new.num_computed_tokens, has_schema)
+            self.requests[new.req_id].is_scored = bool(new.sampling_params and new.sampling_params.logprobs)
         names = list(scheduled.num_scheduled_tokens)
         output = ModelRunnerOutput(names, {name: index for index, name in enumerate(names)})
         if self.task == "generate":
             output.sampled_token_ids = [self._generate(name, scheduled) for name in names]
+            if any(self.requests[name].is_scored for name in names):
+                output.logprobs = self._score(output.sampled_token_ids)
         else:
             output.pooler_output = [
                 torch.tensor(self.script.vector(self.requests[name].prompt)) for name in names
@@ -69,6 +74,13 @@ class ScriptedWorker(WorkerBase):
         if names:
             time.sleep(self.script.step * random.uniform(0.8, 1.2))
         return output
+
+    def _score(self, sampled):
+        """Each row has the generated token, and then the five likeliest."""
+        tokens = [[*(each[:1] or [0]) * 2, 100, 101, 102, 103] for each in sampled]
+        confidence = self.script.confidence
+        shares = [confidence] * 2 + [(1 - confidence) / 4] * 4
+        return LogprobsLists(np.array(tokens), np.log([shares] * len(tokens)), np.ones(len(tokens), int))
 
     def take_draft_token_ids(self):
         names = [name for name, request in self.requests.items() if request.answer]
