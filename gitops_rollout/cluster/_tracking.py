@@ -11,4 +11,5 @@ def tracking_application(live: Json) -> str:
 
 def untrack_command(live: Json) -> str:
     name, namespace = (text(at(live, "metadata", field)) for field in ("name", "namespace"))
-    return f"kubectl annotate {text(at(live, 'kind')).lower()} {name} -n {namespace} {TRACKING_ID}-"
+    by_hand = f"kubectl annotate {text(at(live, 'kind')).lower()} {name} -n {namespace} {TRACKING_ID}-"
+    return f"`gitops-rollout adopt --take` or `{by_hand}`"

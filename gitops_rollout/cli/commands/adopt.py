@@ -106,7 +106,7 @@ def adopt(
         closing(runner.connect_applier()) as cluster,
         _open_editor(runner) as editor,
     ):
-        report = runner.preview(datetime.now(UTC))
+        report = _untrack_and_preview(runner, editor) if take else runner.preview(datetime.now(UTC))
         if takes_fields and report.commits and (former_pipeline or _has_rollout(report)):
             raise Refused(
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
@@ -167,6 +167,24 @@ def adopt(
     raise typer.Exit(
         ExitCode.REFUSED if is_refused or (is_incomplete and not takes_fields) else ExitCode.FINE
     )
+
+
+def _untrack_and_preview(runner: PipelineRunner, editor: "KubernetesEditor") -> Report:
+    """Let Argo CD move the objects that have opted in or out, and preview the pass that follows."""
+    preview = runner.preview(datetime.now(UTC))
+    output = read_output(runner.output, preview.output_commit, runner.pipeline.output.root)
+    published = _published_objects(output)
+    kinds = {name for name, kind in runner.kinds.items() if kind.needs_opt_in}
+    movable = {name: version for name, version in published.items() if name.kind in kinds}
+    for workload in preview.workloads:
+        if workload.state and workload.state.withdraw and workload.state.withdraw.unlisted:
+            key = workload.key
+            version = runner.kinds[key.kind].api_versions[0]
+            movable[ObjectName(version.rpartition("/")[0], key.kind, key.namespace, key.name)] = version
+    moved = HandOver(editor, runner.pipeline.output, published)._untrack_moved(movable) if movable else []
+    for name in moved:
+        console.show_message("note", f"Argo CD can now move {name} to its new Application")
+    return runner.preview(datetime.now(UTC)) if moved else preview
 
 
 def _has_rollout(preview: Report) -> bool:

@@ -98,7 +98,7 @@ def _check_change_number(name: str, published: Object, live: Object) -> SyncStat
     if live_change is None:
         message = f"{name} in the cluster was not applied from the output: it has no {LABEL_DOMAIN}/seq"
         if tracking_application(live).endswith(".others"):  # it was a pass-through object
-            message += f". To let Argo CD move it out of `_others`, run `{untrack_command(live)}`"
+            message += f". To let Argo CD move it out of `_others`, run {untrack_command(live)}"
         return _not_synced("NotOurs", message)
     if live_change > published_change:
         return _not_synced(

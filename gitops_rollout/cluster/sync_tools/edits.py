@@ -74,6 +74,11 @@ def keep_on_deletion(application: ObjectName, live: Object) -> Object:
     return {"metadata": {"annotations": {_SYNC_OPTIONS: ",".join([*others, "Delete=false"])}}}
 
 
+def _untrack(application: ObjectName, live: Object) -> Object:
+    """Remove only the mark. The next Application has the same field manager, and must inherit its fields."""
+    return {"metadata": {"annotations": {TRACKING_ID: None}}} if is_marked_by(live, application) else {}
+
+
 def release(owners: Collection[ObjectName], live: Object) -> Object:
     """Remove the marks of these owners from an object, and the field managers of their tools and of Helm.
 

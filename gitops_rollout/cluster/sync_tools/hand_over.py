@@ -119,6 +119,23 @@ class HandOver:
             f"something keeps undoing the hand-over from {names}. Do not remove it yet: stop it in Git first"
         )
 
+    def _untrack_moved(self, objects: Mapping[ObjectName, str]) -> list[ObjectName]:
+        """Remove the marks of the output's Applications from objects that have left their folders.
+
+        Argo CD refuses an object with another Application's mark. Pass no object that is to be pruned.
+        """
+        untracked = []
+        for owner, syncer in read_sync_tools(self.cluster).syncers.items():
+            is_ours = syncer.reads_output(self.output.root, self.output.branch, self.objects)
+            if owner.kind != APPLICATION or not is_ours:
+                continue
+            for name, _ in map(parse_resource, sequence(at(syncer.live, "status", "resources"))):
+                has_left = name in objects and name not in (syncer.objects or ())
+                if has_left and edits._untrack(owner, live := self._read(name, objects[name])):
+                    self._edit(live, partial(edits._untrack, owner))
+                    untracked.append(name)
+        return untracked
+
     def _finish(self, survey: Survey, *, has_changed: bool) -> None:
         now = datetime.now(UTC).isoformat()
         for name, syncer in survey.tools.syncers.items():

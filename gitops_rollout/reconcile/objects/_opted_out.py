@@ -60,7 +60,7 @@ def check_tracking(desired: Desired, kind: Kind, key: WorkloadKey, cluster: Clus
         if not is_tracked:
             return desired
         why = (
-            f"Argo CD lets go of it. Once Application {application} shows it as OutOfSync, run: "
+            f"Argo CD lets go of it. Once Application {application} shows it as OutOfSync, run "
             f"{untrack_command(live)}"
         )
     message = f"{key.kind} {key.name} has opted out, but its spec is not published until {why}"

@@ -1,9 +1,12 @@
 """Old owners and sync errors in the arrangements that need no running tool."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
+from gitops_rollout.cluster.sync_tools.hand_over import HandOver
 from gitops_rollout.cluster.sync_tools.messages import describe_next_step
 from gitops_rollout.cluster.sync_tools.owners import (
     TRACKING_ID,
@@ -205,3 +208,26 @@ def test_without_permission_there_is_no_error_to_show():
     tools = read_sync_tools(Forbidding())
     assert tools.unreadable.keys() == API_VERSIONS.keys()
     assert OutputSyncers(tools, "rollouts").error_of("serving/chat/capacity") == ""
+
+
+@pytest.mark.parametrize(
+    ("name", "path", "status", "is_kept", "is_untracked"),
+    [
+        pytest.param("old", "rollouts/serving/_others", "OutOfSync", True, True, id="opted in"),
+        pytest.param("old", "rollouts/serving/chat/capacity", "OutOfSync", True, True, id="opted out"),
+        pytest.param("old", "rollouts/serving/chat/capacity", "OutOfSync", False, False, id="to be pruned"),
+        pytest.param("old", "rollouts/serving/_others", "Unknown", True, False, id="Git is down"),
+        pytest.param("other", "rollouts/serving/_others", "OutOfSync", True, False, id="moved already"),
+        pytest.param("old", "apps", "OutOfSync", True, False, id="not the output"),
+    ],
+)
+def test_only_an_object_that_moves_within_the_output_is_untracked(name, path, status, is_kept, is_untracked):
+    owner = application(name, CHAT_ENTRY | {"requiresPruning": True, "status": status}, source={"path": path})
+    patches = []
+    cluster = SimpleNamespace(
+        listed=lambda _version, kind, *_: [owner] if kind == "Application" else [],
+        live=lambda *_: {"apiVersion": "v1", **TRACKED},
+        patch=lambda _live, change, _manager: patches.append(change) or True,
+    )
+    HandOver(cluster, OutputSettings(""), {})._untrack_moved({CHAT: "v1"} if is_kept else {})
+    assert patches == [{"metadata": {"annotations": {TRACKING_ID: None}}}] * is_untracked

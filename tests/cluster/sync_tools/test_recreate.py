@@ -1,7 +1,5 @@
 """Under Flux and Argo CD, a Deployment survives opting in, a rollout, an abort, and opting out."""
 
-import re
-
 import pytest
 import yaml
 
@@ -10,7 +8,6 @@ from tests.cluster.support.stage import Stage
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import rollout, service
 from tests.servers.deployments import DeploymentPlayer
-from tests.servers.kthena import MERGE
 
 pytestmark = [pytest.mark.real, pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -37,12 +34,10 @@ def stage(environment):
 
 
 def run_printed_command(stage):
-    output = " ".join(stage.typed("status", "chat", "-o", "json").out.split())
-    name, namespace, key = re.search(
-        r"kubectl annotate deployment (\S+) -n (\S+) ([\w./-]+)-", output
-    ).groups()
-    path = f"/apis/apps/v1/namespaces/{namespace}/deployments/{name}"
-    stage.server.ask("PATCH", path, {"metadata": {"annotations": {key: None}}}, MERGE)
+    assert "gitops-rollout adopt --take" in " ".join(stage.typed("status", "chat", "-o", "json").out.split())
+    stage.sync()
+    taken = stage.typed("adopt", "--take")
+    assert (taken.code, "Argo CD can now move" in taken.err) == (0, True), taken.out + taken.err
 
 
 @pytest.mark.sampled(0)
