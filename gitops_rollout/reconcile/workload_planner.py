@@ -150,7 +150,8 @@ class WorkloadPlanner:
         desired = replace(desired, config_maps=snapshot.config_maps.inputs_for(location.key))
         if location.key in snapshot.desired_state.opted_out and isinstance(published, PublishedState):
             held = check_opt_out(snapshot.source, location.key, published)
-            return replace(desired, problems=(held,) if held else (), is_released=held is None)
+            problems = (held,) if held else ()
+            return replace(desired, problems=problems, is_released=held is None, has_opted_out=True)
         policy = desired.policy
         if (
             policy

@@ -159,9 +159,8 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         )
         yield Diagnosis(Health.FAILED, f"{outcome}: {describe_rejection(state.rejected)}")
     if report.problems or evidence.reason == Reason.REFUSED:
-        yield Diagnosis(
-            Health.FAILED, ": ".join(["spec refused", *(problem.code for problem in report.problems[:1])])
-        )
+        cause = "no RevisionRollout names it" if report._is_opt_out_held else "spec refused"
+        yield Diagnosis(Health.FAILED, ": ".join([cause, *(problem.code for problem in report.problems[:1])]))
     if report.doubts and not report.gate_branch:
         yield Diagnosis(Health.WARNING, f"waiting for {report.closed}")
     if any(note.code == "STABLE_UNHEALTHY" for note in report.notes):

@@ -79,6 +79,10 @@ class WorkloadReport(Progress):
         return self.gate is None and any(note.code == "AUTOSCALER_UNREAD" for note in self.notes)
 
     @property
+    def _is_opt_out_held(self) -> bool:
+        return any(problem.code == "OPT_OUT_HELD" for problem in self.problems)
+
+    @property
     def doubts(self) -> tuple[Problem, ...]:
         """Return the warnings that say why a rollout does not go on by itself, as its policy would let it."""
         codes: tuple[str, ...] = ()

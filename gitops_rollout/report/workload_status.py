@@ -23,7 +23,7 @@ from gitops_rollout.report.conditions import (
     unproven_findings,
 )
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Reason, Trait, Wait
+from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Display, Reason, Trait, Wait
 from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
@@ -47,6 +47,10 @@ _HOLD_OWNERS = {
 """The person or system that can end each kind of hold."""
 _HOLDS_WITH_SEPARATE_REMEDY = (HoldKind.FREEZE, HoldKind.DRY_RUN_REFUSED)
 """The messages of these holds name only the cause, so the status shows their remedy as well."""
+_OPT_OUT_HELD = Display(
+    "no RevisionRollout names it, but it cannot opt out yet; {stable} stays",
+    wait=Wait("its opt-out", SPEC_OWNER, "follow the message OPT_OUT_HELD"),
+)
 
 
 class Tense(StrEnum):
@@ -258,9 +262,15 @@ def _display_name(report: WorkloadReport, revision: str | None) -> str:
     return report.revision_names.get(revision or "", revision or "nothing")
 
 
+def _choose_display(report: WorkloadReport, reason: Reason) -> Display:
+    blames_spec = reason in (Reason.REFUSED, Reason.WITHDRAWING, Reason.DELETION_HELD)
+    return _OPT_OUT_HELD if blames_spec and report._is_opt_out_held else DISPLAYS[reason]
+
+
 def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) -> str:
     """Build the message for a reason code, naming the revisions involved."""
-    display, gate = DISPLAYS[reason], report.gate.step if report.gate else ""
+    display = _choose_display(report, reason)
+    gate = report.gate.step if report.gate else ""
     template, missing_proof = display.message, describe_unproven(report)
     if reason == Reason.WAITING_FOR_GATE and gate == COMPLETE:
         template = "all replicas are set to {offered}; it becomes stable when you confirm that they run it"
@@ -351,7 +361,7 @@ def _may_end_early(state: State | None) -> bool:
 
 def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Waiting | None:
     """Describe what a workload is waiting for; None if `reason` is not a wait."""
-    wait = DISPLAYS[reason].wait
+    wait = _choose_display(report, reason).wait
     if wait is None:
         return None
     target = f"{workload_ref(report.key)}{options}"

@@ -5,6 +5,7 @@ import pytest
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.rendering.prune_protection import is_protected, with_annotations
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.service.cluster_watches import ClusterWatch
 from tests.reconcile.support.deployments import RunningOutput, deployment, dump
@@ -206,8 +207,22 @@ def test_opting_out_waits_until_argo_cd_lets_go(owner):
     report = owner.wait(3)
 
     assert ([problem.code for problem in report.problems], report.change_summary) == (["OPT_OUT_HELD"], "")
+    assert "cannot opt out yet" in status_of(report).message
     for folder in ("chat/capacity", "_others"):
         assert "deployment" not in owner.read(f"rollouts/serving/{folder}/kustomization.yaml")
     owner.blocked["Deployment"][0]["metadata"]["annotations"].clear()
     owner.turn()
     assert "deployment" in owner.read("rollouts/serving/_others/kustomization.yaml")
+
+
+def test_status_names_the_policy_that_was_deleted_during_a_rollout(owner):
+    owner.adopt(**RECREATE)
+    owner.write("new")
+    owner.run_until(lambda: owner.served == "new")
+    owner.commit({"specs/rollout.yaml": None})
+
+    report = owner.turn(seconds=3600)
+
+    status = status_of(report)
+    assert status.waiting.what == "its RevisionRollout, which is missing: restore it in the source"
+    assert "spec" not in f"{status.message} {report.notes}"

@@ -236,6 +236,9 @@ def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | No
             return SOURCE_UNREADABLE
         case Presence.ABSENT if builder.state.withdraw is not None:
             return None
+        case Presence.HELD if desired.has_opted_out:
+            remedy = "restore it in the source"
+            return Hold(kind, f"its RevisionRollout, which is missing: {remedy}", remedy=remedy)
         case Presence.ABSENT | Presence.HELD:
             awaited = "its spec, which is missing or unreadable"
         case Presence.PRESENT if desired.policy is None:

@@ -153,6 +153,8 @@ class Desired:
     """The next `State.kept`; None to keep the recorded one."""
     is_tracked: bool | None = False
     """Whether Argo CD assigns a released object to its workload's Application; None if that is unknown."""
+    has_opted_out: bool = False
+    """Whether its spec is still in the source, but no RevisionRollout names it."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -54,8 +54,9 @@ def track_deletion(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if deletion is not None and deletion.stage == "release":
         builder, deletion = builder.with_state(withdraw=None), None
     if presence is Presence.HELD:
-        message = "its spec is missing from the source, or a file is unreadable: nothing is deleted"
-        return builder.note("DELETION_HELD", message)
+        missing = "its spec is missing from the source, or a file is unreadable"
+        cause = "no RevisionRollout names it" if inputs.desired.has_opted_out else missing
+        return builder.note("DELETION_HELD", f"{cause}: nothing is deleted")
     if builder.policy.deletion is Deletion.KEEP:
         return builder.note("KEPT", "its spec is gone; it is kept as its policy says (deletion: Keep)")
     if inputs.desired.moved_to:
