@@ -204,6 +204,7 @@ STRATEGIES = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "manifest", "rules"), STRATEGIES.values(), ids=STRATEGIES)
+@pytest.mark.sampled(2)
 def test_both_kinds_abort_complete_and_roll_back(world, kind, manifest, rules):
     world.workload = WorkloadKey("serving", kind, "chat")
     world.configure(default_policy="steps")

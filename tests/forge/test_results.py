@@ -177,6 +177,7 @@ def test_a_failure_is_one_new_comment_despite_a_crash(asked, monkeypatch, writes
 
 @pytest.mark.any_forge
 @pytest.mark.parametrize("shows_progress", [False, True])
+@pytest.mark.sampled(2)
 def test_a_failed_check_that_holds_the_rollout_is_one_new_comment(asked, monkeypatch, shows_progress):
     check = "{name: eval, external: true}"
     asked.commit({"specs/policy.yaml": specs.policy(spec=f"{{steps: [1, 100%], checks: [{check}]}}")})

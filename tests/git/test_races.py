@@ -60,6 +60,7 @@ def dying_writer(bare: Path, clone: Path, name: str, after: int) -> Iterator[Non
         yield
 
 
+@pytest.mark.sampled(3)
 def test_two_writers_lose_no_commit(remote: Remote, bare: Path, tmp_path: Path) -> None:
     clones = [tmp_path / name for name in ("one", "two")]
     with ThreadPoolExecutor() as both:

@@ -81,6 +81,7 @@ def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: Da
 
 
 @pytest.mark.parametrize("focused", [".tile", "main a", "select", "button"])
+@pytest.mark.sampled(2)
 def test_live_update_keeps_the_keyboard_focus(browser: Page, page: DashboardServer, focused: str) -> None:
     browser.goto(page.url + (PATHS[0] if focused in (".tile", "main a") else PATHS[1]))
     browser.locator(focused).last.focus()

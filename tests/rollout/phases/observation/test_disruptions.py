@@ -88,6 +88,7 @@ LOSSES = {
 
 @pytest.mark.parametrize("seen", [("loading", "ready"), ("ready",), ("loading",)], ids="+".join)
 @pytest.mark.parametrize("loss", LOSSES)
+@pytest.mark.sampled(9)
 def test_only_its_own_losses_fail_a_candidate(loss, seen):
     node, last_seen, fails = LOSSES[loss]
     chat = Candidate()

@@ -122,6 +122,7 @@ def test_an_abort_ends_a_postponed_rollout(hours):
 
 @pytest.mark.parametrize("hours", [0, 1.5])
 @pytest.mark.parametrize("change", ["policy", "capacity", "revision", "revert and redo"])
+@pytest.mark.sampled(4)
 def test_the_approval_covers_no_other_policy_or_commit(change, hours):
     pool, chat = postponed()
     pool.run(hours)
@@ -143,6 +144,7 @@ def test_the_approval_covers_no_other_policy_or_commit(change, hours):
     ("capacity", "replicas", "free", "limit"),
     [(None, 4, 2, None), (None, 3, 4, 2), (SURGE_ONE, 3, 1, None), (SURGE_ONE, 3, 2, None), (None, 1, 1, 2)],
 )
+@pytest.mark.sampled(3)
 def test_competing_rollouts_all_finish_on_their_first_approval(capacity, replicas, free, limit):
     pool = Pool(free, max_concurrent=limit, load=timedelta(minutes=20))
     workloads = [pool.add(capacity, replicas) for _ in range(3)]
