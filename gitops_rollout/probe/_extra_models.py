@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.policy.probe import Api
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe._conversation import (
     MAX_MODELS,
     Call,
@@ -30,6 +31,8 @@ _MAX_SECONDS = 300
 """After this time no further model is loaded."""
 _MAX_SECONDS_IN_DOWNTIME = 60
 """The same for models that are not new, while nothing serves."""
+_NO_TIME = "no time was left"
+_SHARED_GPU = "stable may be serving from the same GPU"
 _VECTOR_NAME = re.compile(r"embed|rerank|minilm|paraphrase|\b(bge|gte|e5)\b", re.IGNORECASE)
 _CANNOT_GENERATE = "logits"
 """Part of the server error with which llama.cpp refuses to chat with an embedding model."""
@@ -70,14 +73,32 @@ class ExtraModels:
                 self._send_alone(*[Call(Api.UNLOAD, {"model": name})] * 2)
             if found:
                 return found
-        return None
+        return self._hold_for_new_models()
+
+    def _hold_for_new_models(self) -> Finding | None:
+        """A model that has never loaded does not pass untested, unless waiting would cause an outage."""
+        stable, candidate = self.conversation.listed
+        if stable.is_recorded or stable.is_stand_in or self.conversation.circumstances.has_users:
+            return None
+        untested = [
+            model
+            for model in self.added
+            if model in candidate.unloaded and self.obstacles.get(model) in (_NO_TIME, _SHARED_GPU)
+        ]
+        if not untested:
+            return None
+        names = first_few([*map(excerpt, untested)], MAX_MODELS)
+        remedy = "to go on without that, write ignoredModels"
+        return Finding(
+            Answer.UNKNOWN, f"new, but not tested: {names} ({self.obstacles[untested[0]]}); {remedy}"
+        )
 
     def _find_obstacle(self, index: int, model: str) -> str:
         stable, candidate = self.conversation.listed
         circumstances = self.conversation.circumstances
         is_urgent = stable.is_recorded and model not in self.added
         if index >= MAX_MODELS or self.seconds > (_MAX_SECONDS_IN_DOWNTIME if is_urgent else _MAX_SECONDS):
-            return "no time was left"
+            return _NO_TIME
         if model.endswith(_REMOTE_TAGS):
             return "served elsewhere"
         if self.conversation.new_name(model) not in candidate.unloaded:
@@ -85,7 +106,7 @@ class ExtraModels:
         if circumstances.has_users or stable.is_for_record:
             return "loading could evict a model in use"
         if circumstances.shares_gpu and self._is_stable_on_gpu():
-            return "stable may be serving from the same GPU"
+            return _SHARED_GPU
         return ""
 
     def _is_stable_on_gpu(self) -> bool:

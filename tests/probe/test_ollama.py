@@ -51,6 +51,13 @@ def test_verdict_names_the_models_beyond_the_budget(compare, monkeypatch):
     assert f"not tested: {EMBED}, {OLD} (no time was left)" in result.description
 
 
+def test_new_model_beyond_the_budget_holds(monkeypatch):
+    monkeypatch.setattr(_extra_models, "_MAX_SECONDS", 0)
+    with serve(Ollama(STORE)) as old, serve(Ollama((*STORE, ADDED, "second:1b"))) as new:
+        result = probe_ports((old, new))
+    assert (result.answer, "not tested: second:1b" in result.description) == (UNKNOWN, True)
+
+
 @pytest.mark.parametrize("loaded", [CHAT, OLD, ADDED])
 @pytest.mark.sampled(3)
 def test_candidate_with_users_keeps_its_model(compare, loaded):

@@ -78,6 +78,7 @@ def test_a_sound_candidate_passes(probe, model, changes):
         ("chat", {"repeats": "â"}, "empty"),  # vLLM withholds this first byte of a longer character
         ("chat", {"understands": 0}, "wrong"),
         ("chat", {"understands": 1000}, "long"),
+        ("chat", {"flags": ("--max-model-len=1024",)}, "contextLength: 1024"),
         ("base", {"repeats": "!"}, "repeat"),
         ("reasoning", {"repeats": "!"}, "repeat"),
         ("embedding", {"constant": "nan"}, "finite"),
