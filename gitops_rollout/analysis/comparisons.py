@@ -64,7 +64,13 @@ def compare_latencies(work: EqualWork, ratio: float, tolerated_share: float) -> 
     """Return the comparisons of a latency, the most telling one first."""
     tails = []
     for tail in find_tails(work, ratio):
-        limit = Limit(tolerated_share, tail.ratio, Tally(tail.stable, work.stable.requests), work.concurrent)
+        limit = Limit(
+            tolerated_share,
+            tail.ratio,
+            Tally(tail.stable, work.stable.requests),
+            work.concurrent,
+            is_tail=True,
+        )
         tally = Tally(tail.own, work.candidate.requests)
         tails.append(compare_shares(f"share slower than {tail.threshold}:", tally, limit))
     if not _has_exact_means(work):

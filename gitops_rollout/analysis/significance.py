@@ -86,6 +86,8 @@ class Limit:
     """A share that is allowed on top of stable's. Only a significant excess over both fails."""
     is_mean: bool = False
     """The share stands for a mean latency, for which even a small excess is a regression."""
+    is_tail: bool = False
+    """The bad requests are only slow, and so a few more of them need not be ruled out."""
 
     def allowed_share(self, start: int, end: int) -> float:
         """Return the allowed share for a range of slices."""
@@ -224,8 +226,9 @@ class Judge:
         if self.limit.is_mean:
             return allowed * (1 if self.rules.is_last else 1.25)
         if self.rules.is_last:
-            return min(2 * allowed, max(1.5 * allowed, allowed + 0.01)) or 0.001
-        return _clearly_worse(allowed)
+            worse = min(2 * allowed, max(1.5 * allowed, allowed + 0.01)) or 0.001
+            return max(worse, 0.03) if self.limit.is_tail else worse
+        return max(_clearly_worse(allowed), 0.1 if self.limit.is_tail else 0)
 
     @property
     def _required_requests(self) -> int:

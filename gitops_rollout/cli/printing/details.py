@@ -31,7 +31,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense, Waiting
+from gitops_rollout.report.workload_status import Tense, Waiting, _may_end_early
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
 from gitops_rollout.rollout.state.facts import Answer, ContainerOutput, ObservedPod, PodState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -252,7 +252,8 @@ class Details:
         report = self.report
         if self.view.status.reason == Reason.SOAKING:
             outcome = "it continues automatically" if report.follows else "the next gate opens"
-            return f"After the soak, {outcome}."
+            early = ", or once its checks have enough evidence" if _may_end_early(report.state) else ""
+            return f"After the soak{early}, {outcome}."
         age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
         what = waiting.what
         if report.hold is not None and self.view.status.reason == Reason.CLOSED:
