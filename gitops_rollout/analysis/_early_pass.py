@@ -46,6 +46,9 @@ def _pass_on_load_test(
 ) -> Finding | None:
     if not may_rely_on_load_test(check, soak) or finding.requests >= _USUAL_REQUESTS:
         return None
+    expected = finding.requests * soak.length / max(1, soak.now - soak.warmup_ends_at(check))
+    if finding.requests >= MIN_REQUESTS and expected >= _USUAL_REQUESTS:
+        return None  # this spares Prometheus the forecast's queries
     needed = _count_needed_requests(check, soak, query)
     if needed is None:
         return None

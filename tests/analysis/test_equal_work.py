@@ -152,7 +152,7 @@ def test_plot_shows_the_limit_at_equal_work(query, revision, is_within):
     ],
 )
 def test_proposed_policy_decides_on_conversations(candidate, service, verdict):
-    outcome = Rollout(service, CANDIDATES[candidate], seed=0).run()
+    outcome = Rollout(service, CANDIDATES[candidate], seed=0).run(has_probe=False)
     assert outcome.verdict is verdict, outcome
 
 
@@ -165,7 +165,7 @@ def test_proposed_policy_decides_on_conversations(candidate, service, verdict):
 )
 @pytest.mark.sampled(1)
 def test_streams_that_never_end_fail_even_beside_a_queue(candidate, service, seed):
-    outcome = Rollout(service, CANDIDATES[candidate], seed).run()
+    outcome = Rollout(service, CANDIDATES[candidate], seed).run(has_probe=False)
     assert (outcome.verdict, "unfinished requests" in outcome.findings[0]) == (Answer.NO, True), outcome
 
 

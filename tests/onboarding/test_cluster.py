@@ -79,7 +79,9 @@ def test_probe_is_proposed_and_the_network_policy_opened_for_it(user, namespace)
     user.has({"specs/chat.yaml": GRAPH.replace("namespace: serving", f"namespace: {namespace}")})
     options = "--kubeconfig", "../kubeconfig", "--gateway", "edge", "--deploy", "install"
     (workload,) = user.init(*options)["workloads"]
-    assert user.policy(workload)["checks"] == [{"preset": "probe", "onFailure": "Rollback"}]
+    assert user.policy(workload)["checks"] == [
+        {"preset": "probe", "onFailure": "Rollback", "compareAnswers": True, "loadTest": True}
+    ]
     objects = build_kustomization(user.checkout / "install/service")
     (policy,) = (value for value in objects if value["kind"] == "NetworkPolicy")
     assert policy["spec"]["egress"][-1] == {

@@ -102,7 +102,7 @@ def test_a_quiet_service_finishes_and_keeps_the_record(capacity, replicas):
     assert last.state.quietSteps
 
 
-@pytest.mark.parametrize(("fault", "weight"), [("failing_requests", 0), ("bad_answers", 50)])
+@pytest.mark.parametrize(("fault", "weight"), [("failing_requests", 0), ("bad_answers", 75)])
 def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fault, weight):
     simulation = prepare(gpu_source("serving", SURGE_ONE, more_policy=CHECKED), 1)
     weights = []

@@ -262,9 +262,11 @@ class SimulatedObserver:
         is_quiet = self._has_low_traffic(candidate)
         if passes and not is_quiet and all(map(soak.may_be_clear, soak.checks)):
             return Finding(Answer.YES, "within its limit", is_clear=True)
+        # While a later round loads, the earlier replicas can already fail.
+        start = soak.ready or (soak.step_started if soak.began and soak.first_soak and not passes else None)
         if (
-            soak.ready is None
-            or not soak.query_schedule(soak.ready, query_window_seconds(soak.length)).evaluation_times
+            start is None
+            or not soak.query_schedule(start, query_window_seconds(soak.length)).evaluation_times
         ):
             return Finding(Answer.UNKNOWN, "still measuring", is_measuring=True)
         answer = Answer.YES if passes else Answer.NO

@@ -13,7 +13,7 @@ from datetime import timedelta
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.facts import Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import is_lower
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -70,6 +70,14 @@ def checks_have_passed(service: SimulatedService) -> str:
     # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
     # hold that round. Its traffic then follows as that of any step does.
     has_grown = is_lower(rendered.plan.state.partition or {}, state.partition or {})
+    if _exceeds_step(service, state, step) and (has_grown if taken else gate and gate.partition is not None):
+        # That first round is past. The step's further ones wait only for a check that fails.
+        failed = (
+            check.name
+            for check in step.checks
+            if service.observation.answer_to(Fact(FactType.PASSED, check.name)) is Answer.NO
+        )
+        return next((f"a round follows although check {name} fails" for name in failed), "")
     if taken and has_grown and _exceeds_step(service, rendered.plan.state, step):
         next_step = "a round of the next step"
     elif next_step not in steps - {step.name} or (taken and _exceeds_step(service, state, step)):

@@ -291,7 +291,12 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
         still_routed &= {state.stable, state.candidate} - {growing} if state else set()
     involuntary = {DeathCause.DIED, DeathCause.RENAMED}
     stopped = [death.pod for death in after.deaths if death.cause not in involuntary]
-    gone = [before.revision_of(pod) for pod in stopped if not pod.is_planner]
+    # A pod that waits for a node has never had a request.
+    gone = [
+        before.revision_of(pod)
+        for pod in stopped
+        if not pod.is_planner and pod.uid not in before.pending_gpus
+    ]
     draining = before.draining - still_routed
     if before.ledger.stable_down:  # it lost its traffic because no request could reach its unready pods
         draining &= {before.revision_of(pod) for pod in before.pods if pod.ready}
