@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.analysis.significance import Judge, Limit, Rules, Tally
 from gitops_rollout.api.policy.checks import LowTraffic
 from gitops_rollout.rollout.state.facts import Answer
 from tests.analysis.support.client_traffic import CanaryStep, Fates
@@ -116,3 +117,10 @@ def test_candidate_that_loses_requests_is_never_clear(fates):
 def test_refusals_fail_while_a_later_round_loads():
     step = CanaryStep(Fates(refused=0.9), rate=2, weight=25, minutes=6)
     assert step.play(0, ready=None, began=0, first_soak=0)[0] is Answer.NO
+
+
+@pytest.mark.parametrize(("slices", "is_clear"), [(10, False), (20, True)])
+def test_short_baseline_from_the_past_delays_an_early_pass_only_until_it_is_outgrown(slices, is_clear):
+    limit = Limit(0.01, 1.5, Tally([0], [120]), is_tail=True)
+    rules = Rules(40, 8, may_be_clear=True, is_last=True)
+    assert Judge(Tally([0] * slices, [30] * slices), [True] * slices, limit, rules).is_clear() is is_clear

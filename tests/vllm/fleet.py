@@ -48,6 +48,8 @@ class Case:
     """Requests a second."""
     soak: str = "3m"
     """The soak of the first step."""
+    context_length: int | None = None
+    """Declared to the probe, so that a shorter context reaches the metric checks."""
 
 
 @dataclass
@@ -126,8 +128,10 @@ class Fleet:
         for path in self.source.glob("specs/*.yaml"):
             (document,) = read_yaml_documents(path)
             if "steps" in document["spec"]:
-                soak = self.workloads[document["metadata"]["name"]].case.soak
-                document["spec"] |= {"steps": STEPS, "soak": soak, "timeouts": {"drain": "1m"}}
+                case = self.workloads[document["metadata"]["name"]].case
+                if case.context_length:
+                    document["spec"]["checks"][-1]["contextLength"] = case.context_length
+                document["spec"] |= {"steps": STEPS, "soak": case.soak, "timeouts": {"drain": "1m"}}
                 path.write_text(yaml.safe_dump(document))
         path = self.source / "gitops-rollout.yaml"
         (settings,) = read_yaml_documents(path)

@@ -29,7 +29,7 @@ CASES = GOOD | {
     "garbage-under-load": Case(candidate=Script(repeats="!", breaks_beside=2)),
     "speculation-lost": Case(SPECULATING, replace(SPECULATING, accepts_drafts=False)),
     "refused-batches": Case(
-        EMBEDDING, replace(EMBEDDING, flags=("--max-model-len=128",)), clients.embeddings
+        EMBEDDING, replace(EMBEDDING, flags=("--max-model-len=128",)), clients.embeddings, context_length=128
     ),
     "refused-tools": Case(WITH_TOOLS, Script(), clients.batches_and_tools, rate=1),
 }
