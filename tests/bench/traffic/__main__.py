@@ -3,6 +3,7 @@
 Each seed runs every combination of traffic, routing and utilisation. Misses are printed in full.
 """
 
+import os
 import sys
 from dataclasses import replace
 from itertools import product
@@ -14,6 +15,7 @@ from tests.bench.traffic.rollout import Candidate, Fault, Rollout, Service
 
 FIRST_SEED = 5000
 """The rules were developed on lower seeds."""
+IS_AUTO = not os.environ.get("FIXED_SOAK")
 REPLICAS = (4, 2, 10)
 _FAULTS = {
     "5xx": Fault.SERVER_ERROR,
@@ -70,7 +72,9 @@ def report(name, seeds, *, has_probe):
     outcomes, goal = [], Answer.YES if name in GOOD else Answer.NO
     for seed in seeds:
         for service in list_services(seed, name):
-            outcomes.append(Rollout(service, CANDIDATES[name], seed).run(has_probe=has_probe))
+            outcomes.append(
+                Rollout(service, CANDIDATES[name], seed).run(has_probe=has_probe, is_auto=IS_AUTO)
+            )
             if outcomes[-1].verdict is not goal:
                 print(f"{name}, seed {seed}, {service}: {outcomes[-1]}", file=sys.stderr, flush=True)
     verdicts = [outcome.verdict for outcome in outcomes]
