@@ -21,7 +21,7 @@ from gitops_rollout.rollout.state.metric_window import Soak
 _CLEAR_REQUESTS = 60
 """About this many requests make a step before the last one clear."""
 _FEW_REQUESTS = 8
-"""A candidate that fails half of its requests answers this many once in 256 times."""
+"""A last step that can expect fewer in its whole wait would learn next to nothing from it."""
 _LONGEST_SOAKS = 3
 """The soaks after which `lowTraffic: Pass` ends a step anyway."""
 
@@ -65,18 +65,20 @@ def _pass_on_load_test(
 
 
 def _count_needed_requests(check: Check, soak: Soak, query: Query) -> int | None:
-    """Return the users' requests that the step waits for; None if it can expect a full verdict."""
+    """Return the users' requests that the step waits for; None if the load test cannot shorten it."""
     if not soak.is_last and soak.now >= soak.ends_at(check):
         return 0  # as when pooled connections stay with stable
-    rate, _ = _forecast_rate(check, soak, grid_before(soak.now, soak), query)
-    seconds = soak.length * (_LONGEST_SOAKS if soak.is_last else 1)
-    if rate is None or rate * seconds >= (_USUAL_REQUESTS if soak.is_last else _CLEAR_REQUESTS):
-        return None
-    few = _FEW_REQUESTS if soak.is_last else MIN_REQUESTS
-    if soak.is_last and rate * seconds < few:  # it may only be between two conversations
+    recent = grid_before(soak.now, soak)
+    if soak.is_last:
+        # A recent lull may only lie between two conversations.
         hours = TimeGrid.between(soak.now - _LONG_BASELINE, soak.now, 4 * SLICE_SECONDS)
-        rate = _forecast_rate(check, soak, hours, query)[0] or 0
-    return few if rate * seconds >= few else 0
+        rates = (_forecast_rate(check, soak, grid, query)[0] for grid in (recent, hours))
+        idle_rate = _FEW_REQUESTS / (_LONGEST_SOAKS * soak.length)
+        return 0 if all(rate is not None and rate < idle_rate for rate in rates) else None
+    rate, _ = _forecast_rate(check, soak, recent, query)
+    if rate is None or rate * soak.length >= _CLEAR_REQUESTS:
+        return None
+    return MIN_REQUESTS if rate * soak.length >= MIN_REQUESTS else 0
 
 
 def _keep_early_pass(

@@ -79,9 +79,10 @@ def test_load_test_does_not_excuse_a_quiet_candidate_that_fails_its_users():
     assert all(traffic.roll_out(test_requests=300).is_stopped for traffic in traffics)
 
 
-def test_load_test_does_not_end_the_last_step_of_a_service_with_traffic():
-    traffic = flawless(rate=0.1)
-    assert not traffic.evaluate_after(480, traffic.begin_step(100, test_requests=300)).is_clear
+@pytest.mark.parametrize("rate", [0.1, 1 / 60])
+def test_load_test_does_not_end_the_last_step_of_a_service_with_traffic(rate):
+    traffic = flawless(rate=rate)
+    assert not traffic.evaluate_after(840, traffic.begin_step(100, test_requests=300)).is_clear
 
 
 def test_load_test_is_not_counted_as_users_requests():
