@@ -1,0 +1,182 @@
+"""Render the subset of Go templates that ApplicationSets commonly use. Anything else raises ValueError."""
+
+import json
+import posixpath
+import re
+from collections import ChainMap
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+from gitops_rollout.api.json_values import Json, Object, at
+from gitops_rollout.documents.emit import emit
+
+_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|:=|[()|,=]|[^\s()|,=:]+|\S')
+_MAX_WORK = 1 << 20
+"""Bounds the steps and characters of one template, since nested loops and calls multiply them."""
+
+
+def normalize_name(name: str) -> str:
+    return re.sub(r"[^-a-z0-9.]", "-", name.lower())[:253].strip("-.")
+
+
+def format_value(value: Json) -> str:
+    if isinstance(value, dict | list):
+        raise ValueError("a list or a mapping is used as text")
+    return value if isinstance(value, str) else "<no value>" if value is None else json.dumps(value)
+
+
+def _index(value: Json, *keys: str | int) -> Json:
+    for key in keys:
+        value = value[int(key)] if isinstance(value, list) else at(value, str(key))
+    return value
+
+
+def _replace(old: str, new: str, value: str) -> str:
+    if value.count(old) * len(new) > _MAX_WORK:
+        raise ValueError("the result is too large")
+    return value.replace(old, new)
+
+
+def _indent_on_new_line(width: int, value: str) -> str:
+    return _replace("\n", "\n" + " " * min(width, _MAX_WORK), "\n" + value)
+
+
+_FUNCTIONS: dict[str, Callable[..., Json]] = {
+    "and": lambda *values: next((value for value in values if not value), values[-1]),
+    "or": lambda *values: next(filter(None, values), values[-1]),
+    "not": lambda value: not value,
+    "eq": lambda value, *others: value in others,
+    "ne": lambda value, other: value != other,
+    "default": lambda fallback, value: value or fallback,
+    "dig": lambda *path: path[-2] if at(path[-1], *path[:-2]) is None else at(path[-1], *path[:-2]),
+    "hasKey": lambda value, key: key in value,
+    "index": _index,
+    "base": posixpath.basename,
+    "lower": str.lower,
+    "normalize": normalize_name,
+    "replace": _replace,
+    "trimPrefix": lambda prefix, value: value.removeprefix(prefix),
+    "trimSuffix": lambda suffix, value: value.removesuffix(suffix),
+    "quote": lambda value: "" if value is None else json.dumps(format_value(value), ensure_ascii=False),
+    "toJson": lambda value: json.dumps(value, sort_keys=True, separators=(",", ":")),
+    "toYaml": lambda value: emit(value).removesuffix("\n"),
+    "indent": lambda width, value: _indent_on_new_line(width, value)[1:],
+    "nindent": _indent_on_new_line,
+}
+
+
+@dataclass
+class _Action:
+    tokens: list[str]
+    body: list["str | _Action"] = field(default_factory=list)
+    otherwise: list["str | _Action"] = field(default_factory=list)
+
+
+def render_go_template(template: str, parameters: Object) -> str:
+    """Raises ValueError."""
+    root = _Action([])
+    try:
+        _parse(_split(template), root)
+        return "".join(_Renderer().render(root.body, ChainMap({"$": parameters, "": parameters})))
+    except (TypeError, LookupError, AttributeError, RecursionError):
+        raise ValueError("an action is malformed") from None
+
+
+def _split(template: str) -> Iterator[str | list[str]]:
+    """Yield the literal texts, and the tokens of each action between them."""
+    literal, *parts = template.split("{{")
+    for part in parts:
+        action, closed, rest = part.partition("}}")
+        if not closed:
+            raise ValueError("an action is not closed")
+        yield literal.rstrip() if action.startswith("- ") else literal
+        literal = rest.lstrip() if action.endswith(" -") else rest
+        action = action.removeprefix("- ").removesuffix(" -")
+        if not action.startswith("/*"):
+            yield _TOKEN.findall(action)
+    yield literal
+
+
+def _parse(parts: Iterator[str | list[str]], block: _Action) -> _Action:
+    """Fill a block with the parts up to its `end`."""
+    nodes = block.body
+    for part in parts:
+        match part:
+            case str():
+                nodes.append(part)
+            case ["end"] if block.tokens:
+                return block
+            case ["else"] if block.tokens:
+                nodes = block.otherwise
+            case ["else", "if", *_] if block.tokens:
+                block.otherwise.append(_parse(parts, _Action(part[1:])))
+                return block
+            case ["if" | "with" | "range", *_]:
+                nodes.append(_parse(parts, _Action(part)))
+            case _:
+                nodes.append(_Action(part))
+    if block.tokens:
+        raise ValueError(f"{block.tokens[0]} has no end")
+    return block
+
+
+class _Renderer:
+    """In a scope, the dot is the variable with the empty name."""
+
+    work = 0
+
+    def render(self, nodes: list[str | _Action], scope: ChainMap[str, Json]) -> Iterator[str]:
+        for node in nodes:
+            if isinstance(node, str):
+                self._count(node)
+                yield node
+                continue
+            match node.tokens:
+                case ["if" | "with" as keyword, *tokens]:
+                    value = self._evaluate(iter(tokens), scope)
+                    inner = scope.new_child({"": value} if value and keyword == "with" else {})
+                    yield from self.render(node.body if value else node.otherwise, inner)
+                case ["range", *tokens]:
+                    yield from self._render_range(node, tokens, scope)
+                case [name, ":=", *tokens]:
+                    scope[name] = self._evaluate(iter(tokens), scope)
+                case [name, "=", *tokens]:
+                    declaring = [variables for variables in scope.maps if name in variables]
+                    declaring[0][name] = self._evaluate(iter(tokens), scope)
+                case tokens:
+                    yield format_value(self._evaluate(iter(tokens), scope))
+
+    def _render_range(self, node: _Action, tokens: list[str], scope: ChainMap[str, Json]) -> Iterator[str]:
+        start = tokens.index(":=") + 1 if ":=" in tokens else 0
+        values = self._evaluate(iter(tokens[start:]), scope) or []
+        if not isinstance(values, dict | list):
+            raise ValueError("range needs a list or a mapping")
+        for key, value in sorted(values.items()) if isinstance(values, dict) else enumerate(values):
+            variables: Object = dict(zip(reversed(tokens[:start:2]), (value, key), strict=False))
+            yield from self.render(node.body, scope.new_child({**variables, "": value}))
+        yield from self.render([] if values else node.otherwise, scope.new_child())
+
+    def _evaluate(self, tokens: Iterator[str], scope: ChainMap[str, Json], *piped: Json) -> Json:
+        """Evaluate a pipeline up to its closing parenthesis."""
+        function = None
+        values: list[Json] = []
+        while (token := next(tokens, ")")) not in ("|", ")"):
+            if token == "(":
+                values.append(self._evaluate(tokens, scope))
+            elif token in _FUNCTIONS and not function and not values:
+                function = _FUNCTIONS[token]
+            elif token[0] in ".$":
+                name, *path = token.rstrip(".").split(".")
+                values.append(at(scope[name], *path))
+            elif token[0] in '"`' or token.isdigit() or token in ("true", "false"):
+                values.append(token[1:-1] if token[0] == "`" else json.loads(token))
+            else:
+                raise ValueError(f"{token!r} is not supported")
+        value = (function or (lambda only: only))(*values, *piped)
+        self._count(value)
+        return self._evaluate(tokens, scope, value) if token == "|" else value
+
+    def _count(self, value: Json) -> None:
+        self.work += 1 + (len(value) if isinstance(value, str) else 0)
+        if self.work > _MAX_WORK:
+            raise ValueError("the result is too large")

@@ -1,0 +1,85 @@
+"""The Applications that an ApplicationSet generates."""
+
+from contextlib import closing
+
+import pytest
+import yaml
+
+from gitops_rollout.source._application_sets import NotGenerated, generate_applications
+from gitops_rollout.source._go_template import render_go_template
+from tests.source.source_repo import SourceRepo
+
+FOLDERS = "{git: {directories: [{path: apps/*}, {path: apps/old, exclude: true}]}}"
+SITES = "{list: {elements: [{site: east}, {site: west, spare: true}]}}"
+
+
+@pytest.fixture(scope="module")
+def generate(tmp_path_factory):
+    with closing(SourceRepo(tmp_path_factory.mktemp("sets"))) as repo:
+        files = ("apps/My_Chat/deep/app.yaml", "apps/old/a.txt", "apps/.hidden/a.txt")
+        commit = repo.write(dict.fromkeys(files, "model: {size: 8}"))
+        repo.repository.fetch(repo.repository.refs("refs/heads/main"))
+
+        def run(generator, name, **fields):
+            spec = {"generators": [yaml.safe_load(generator)], "template": {"metadata": {"name": name}}}
+            value = {"metadata": {"namespace": "cd"}, "spec": spec | {"goTemplate": " ." in name} | fields}
+            return generate_applications(value, repo.repository, commit, "https://git.example/ours")
+
+        yield run
+
+
+@pytest.mark.parametrize(
+    ("generator", "name", "expected"),
+    [
+        (FOLDERS, "{{path[0]}}-{{ path.basenameNormalized }}-{{other}}", ["apps-my-chat-{{other}}"]),
+        (FOLDERS, "{{ index .path.segments 1 | lower }}", ["my_chat"]),
+        ("{git: {files: [{path: apps/*/app.yaml}]}}", "{{path.basename}}{{model.size}}", ["deep8"]),
+        (
+            f"{{matrix: {{generators: [{SITES}, {FOLDERS}]}}}}",
+            "{{site}}{{path[0]}}",
+            ["eastapps", "westapps"],
+        ),
+        (
+            SITES[:-1] + ", selector: {matchExpressions: [{key: spare, operator: NotIn, values: ['true']}]}}",
+            "{{ .site }}",
+            ["east"],
+        ),
+    ],
+)
+def test_generators_name_their_applications(generate, generator, name, expected):
+    assert [value["metadata"]["name"] for value in generate(generator, name)] == expected
+
+
+def test_template_patch_is_applied(generate):
+    east, west = generate(SITES, "{{ .site }}", templatePatch="{{ if .spare }}spec: {project: b}{{ end }}")
+    assert east == {"kind": "Application", "metadata": {"name": "east", "namespace": "cd"}}
+    assert west["spec"] == {"project": "b"}
+
+
+@pytest.mark.parametrize(
+    ("generator", "name", "reason"),
+    [
+        ("{clusters: {}}", "a", "generator 'clusters'"),
+        ("{git: {repoURL: 'https://git.example/theirs'}}", "a", "another repository"),
+        (SITES, "{{ sha1sum .site }}", "'sha1sum' is not supported"),
+        (SITES, "{{ if .site }}", "if has no end"),
+        (SITES, "{{ .site .site }}", "malformed"),
+        (SITES, "{{ .site | indent 99999999999 }}", "too large"),
+    ],
+)
+def test_unknown_input_is_refused_with_a_reason(generate, generator, name, reason):
+    with pytest.raises(NotGenerated, match=reason):
+        generate(generator, name)
+
+
+@pytest.mark.parametrize(
+    ("template", "expected"),
+    [
+        ("{{ range $k, $v := .map }} {{- $k }}={{ $v | quote }};{{ end }}", 'a="1";b="2";'),
+        ('{{ if hasKey . "x" }}1{{ else if and .map (not .x) }}2{{ else }}3{{ end }}!', "2!"),
+        ("{{ $v := 0 -}} {{ with .map }}{{ $v = .b }}{{ end }}{{ $v }}{{/* note */}}", "2"),
+        ('{{ .x | default "d" }}{{ dig "map" "a" 7 . }}{{ .map | toYaml | nindent 1 }}', "d1\n a: 1\n b: 2"),
+    ],
+)
+def test_go_templates(template, expected):
+    assert render_go_template(template, {"map": {"b": 2, "a": 1}}) == expected
