@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.documents.emit import emit
 
-_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|:=|[()|,=]|[^\s()|,=:]+|\S')
+_WORD = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|:=|[()|,=]|[^\s()|,=:]+|\S')
 _MAX_WORK = 1 << 20
 """Bounds the steps and characters of one template, since nested loops and calls multiply them."""
 
@@ -67,7 +67,7 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
 
 @dataclass
 class _Action:
-    tokens: list[str]
+    words: list[str]
     body: list["str | _Action"] = field(default_factory=list)
     otherwise: list["str | _Action"] = field(default_factory=list)
 
@@ -83,7 +83,7 @@ def render_go_template(template: str, parameters: Object) -> str:
 
 
 def _split(template: str) -> Iterator[str | list[str]]:
-    """Yield the literal texts, and the tokens of each action between them."""
+    """Yield the literal texts, and the words of each action between them."""
     literal, *parts = template.split("{{")
     for part in parts:
         action, closed, rest = part.partition("}}")
@@ -93,7 +93,7 @@ def _split(template: str) -> Iterator[str | list[str]]:
         literal = rest.lstrip() if action.endswith(" -") else rest
         action = action.removeprefix("- ").removesuffix(" -")
         if not action.startswith("/*"):
-            yield _TOKEN.findall(action)
+            yield _WORD.findall(action)
     yield literal
 
 
@@ -104,19 +104,19 @@ def _parse(parts: Iterator[str | list[str]], block: _Action) -> _Action:
         match part:
             case str():
                 nodes.append(part)
-            case ["end"] if block.tokens:
+            case ["end"] if block.words:
                 return block
-            case ["else"] if block.tokens:
+            case ["else"] if block.words:
                 nodes = block.otherwise
-            case ["else", "if", *_] if block.tokens:
+            case ["else", "if", *_] if block.words:
                 block.otherwise.append(_parse(parts, _Action(part[1:])))
                 return block
             case ["if" | "with" | "range", *_]:
                 nodes.append(_parse(parts, _Action(part)))
             case _:
                 nodes.append(_Action(part))
-    if block.tokens:
-        raise ValueError(f"{block.tokens[0]} has no end")
+    if block.words:
+        raise ValueError(f"{block.words[0]} has no end")
     return block
 
 
@@ -131,50 +131,50 @@ class _Renderer:
                 self._count(node)
                 yield node
                 continue
-            match node.tokens:
-                case ["if" | "with" as keyword, *tokens]:
-                    value = self._evaluate(iter(tokens), scope)
+            match node.words:
+                case ["if" | "with" as keyword, *words]:
+                    value = self._evaluate(iter(words), scope)
                     inner = scope.new_child({"": value} if value and keyword == "with" else {})
                     yield from self.render(node.body if value else node.otherwise, inner)
-                case ["range", *tokens]:
-                    yield from self._render_range(node, tokens, scope)
-                case [name, ":=", *tokens]:
-                    scope[name] = self._evaluate(iter(tokens), scope)
-                case [name, "=", *tokens]:
+                case ["range", *words]:
+                    yield from self._render_range(node, words, scope)
+                case [name, ":=", *words]:
+                    scope[name] = self._evaluate(iter(words), scope)
+                case [name, "=", *words]:
                     declaring = [variables for variables in scope.maps if name in variables]
-                    declaring[0][name] = self._evaluate(iter(tokens), scope)
-                case tokens:
-                    yield format_value(self._evaluate(iter(tokens), scope))
+                    declaring[0][name] = self._evaluate(iter(words), scope)
+                case words:
+                    yield format_value(self._evaluate(iter(words), scope))
 
-    def _render_range(self, node: _Action, tokens: list[str], scope: ChainMap[str, Json]) -> Iterator[str]:
-        start = tokens.index(":=") + 1 if ":=" in tokens else 0
-        values = self._evaluate(iter(tokens[start:]), scope) or []
+    def _render_range(self, node: _Action, words: list[str], scope: ChainMap[str, Json]) -> Iterator[str]:
+        start = words.index(":=") + 1 if ":=" in words else 0
+        values = self._evaluate(iter(words[start:]), scope) or []
         if not isinstance(values, dict | list):
             raise ValueError("range needs a list or a mapping")
         for key, value in sorted(values.items()) if isinstance(values, dict) else enumerate(values):
-            variables: Object = dict(zip(reversed(tokens[:start:2]), (value, key), strict=False))
+            variables: Object = dict(zip(reversed(words[:start:2]), (value, key), strict=False))
             yield from self.render(node.body, scope.new_child({**variables, "": value}))
         yield from self.render([] if values else node.otherwise, scope.new_child())
 
-    def _evaluate(self, tokens: Iterator[str], scope: ChainMap[str, Json], *piped: Json) -> Json:
+    def _evaluate(self, words: Iterator[str], scope: ChainMap[str, Json], *piped: Json) -> Json:
         """Evaluate a pipeline up to its closing parenthesis."""
         function = None
         values: list[Json] = []
-        while (token := next(tokens, ")")) not in ("|", ")"):
-            if token == "(":
-                values.append(self._evaluate(tokens, scope))
-            elif token in _FUNCTIONS and not function and not values:
-                function = _FUNCTIONS[token]
-            elif token[0] in ".$":
-                name, *path = token.rstrip(".").split(".")
+        while (word := next(words, ")")) not in ("|", ")"):
+            if word == "(":
+                values.append(self._evaluate(words, scope))
+            elif word in _FUNCTIONS and not function and not values:
+                function = _FUNCTIONS[word]
+            elif word[0] in ".$":
+                name, *path = word.rstrip(".").split(".")
                 values.append(at(scope[name], *path))
-            elif token[0] in '"`' or token.isdigit() or token in ("true", "false"):
-                values.append(token[1:-1] if token[0] == "`" else json.loads(token))
+            elif word[0] in '"`' or word.isdigit() or word in ("true", "false"):
+                values.append(word[1:-1] if word[0] == "`" else json.loads(word))
             else:
-                raise ValueError(f"{token!r} is not supported")
+                raise ValueError(f"{word!r} is not supported")
         value = (function or (lambda only: only))(*values, *piped)
         self._count(value)
-        return self._evaluate(tokens, scope, value) if token == "|" else value
+        return self._evaluate(words, scope, value) if word == "|" else value
 
     def _count(self, value: Json) -> None:
         self.work += 1 + (len(value) if isinstance(value, str) else 0)
