@@ -138,6 +138,7 @@ programs apiserver forge gateway actionlint: $(INSTALLED)
 prometheus: $(INSTALLED)
 	$(BIN)/python -m tests.servers.prometheus
 	$(BIN)/python -m tests.servers.victoria_metrics
+	$(BIN)/python -m tests.servers.chart_repositories
 
 python:
 	@test -x "$(PYTHON_HOME)/bin/python" || \

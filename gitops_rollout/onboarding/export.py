@@ -35,6 +35,9 @@ from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.semantics._flux_variables import (
+    list_open_variables,
+)
 from gitops_rollout.traffic.pickers.render import picker_files
 
 _KUSTOMIZATION = "kustomization.yaml"
@@ -266,7 +269,7 @@ def _compare_with_cluster(export: Export, observer: ClusterObserver) -> None:
 
 def _as_stored(value: Object) -> Object:
     """Return the fields of a manifest that its live object must have."""
-    if "sops" in value:  # encrypted values cannot be compared
+    if "sops" in value or list_open_variables(value):  # the cluster has other values
         return {"kind": value.get("kind"), "metadata": {"name": at(value, "metadata", "name")}}
     value = without(value, ("status",))
     if value.get("kind") != "Secret":

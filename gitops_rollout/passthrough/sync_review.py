@@ -4,7 +4,7 @@
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 
@@ -13,12 +13,20 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.passthrough._post_build import check_variables
 from gitops_rollout.passthrough.dependencies import Dependencies
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, key_of
 from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.source.lint.manifests.sync_fields import Scope, SyncField, Treatment, classify_fields
+from gitops_rollout.semantics._flux_variables import has_expressions
+from gitops_rollout.source.lint.manifests.sync_fields import (
+    _RENDERED_FIELDS,
+    Scope,
+    SyncField,
+    Treatment,
+    classify_fields,
+)
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
@@ -79,6 +87,8 @@ class SyncReview:
             for field in classify_fields(value, scope)
             if field.rule.treatment is Treatment.HOLDS
         ]
+        holds = self._review_rendered(owner, holds)
+        holds += self._check_variables(transfer)
         for field in list_carried(owner):
             if field.path in _ACCESS_FIELDS and (remedy := self._check_access(owner, field)):
                 holds.append(SyncHold(key_of(owner), field.path, remedy))
@@ -93,6 +103,29 @@ class SyncReview:
             holds.append(SyncHold(key_of(owner), "unrelated", remedy))
         return holds
 
+    def _review_rendered(self, owner: Object, holds: list[SyncHold]) -> list[SyncHold]:
+        """Drop the holds for the fields that the pipeline renders as the cluster has them."""
+        origin = self.source.find_rendered_origin(key_of(owner))
+        if origin is None or not origin.objects:
+            return holds
+        live, written = (
+            {field.path: field.value for field in classify_fields(value, Scope())}
+            for value in (owner, origin.manifest)
+        )
+        remedy = "it has entries that its file lacks, perhaps from a parent's patch. Add them to the file"
+        return [
+            replace(hold, remedy=remedy) if hold.field in _RENDERED_FIELDS else hold
+            for hold in holds
+            if hold.field not in _RENDERED_FIELDS
+            or not _has_fields(written.get(hold.field), live.get(hold.field))
+        ]
+
+    def _check_variables(self, transfer: Transfer) -> Iterator[SyncHold]:
+        manifests = {key: self._manifests[key] for key in sorted(transfer.objects & self._manifests.keys())}
+        syncers = ([other.owner for other in self.transfers], self.successors)
+        if remedy := check_variables(transfer.owner, manifests, syncers, self.pipeline, self.source):
+            yield SyncHold(key_of(transfer.owner), "postBuild", remedy)
+
     @cached_property
     def _manifests(self) -> Mapping[ObjectKey, Object]:
         return _read_source_manifests(self.source)
@@ -105,6 +138,7 @@ class SyncReview:
     def _unrelated(self) -> set[ObjectKey]:
         objects = {key: value for key, value in self._manifests.items() if key in self.source.passthrough}
         unrelated = {key for key in objects if key.kind in APPLICATION_KINDS}
+        unrelated.difference_update(*(origin.objects for origin in self.source.rendered_origins.values()))
         graph = Dependencies(objects, leaving=objects)
         for key, spec in self.source.specs.items() if unrelated else ():
             needs = summarize_needs(key, {"": (spec.text, NO_INJECTION)}, None)
@@ -210,6 +244,7 @@ def key_of_workload(spec: Spec) -> ObjectKey:
 def _read_source_manifests(source: Source) -> dict[ObjectKey, Object]:
     """Return the values of the workloads and the other objects, each with its name and namespace."""
     manifests = {key: found.value for key, found in source.passthrough.items()}
+    manifests |= {key: origin.manifest for key, origin in source.rendered_origins.items() if origin.objects}
     for spec in source.specs.values():
         manifests[key_of_workload(spec)] = {
             **spec.text,
@@ -217,6 +252,17 @@ def _read_source_manifests(source: Source) -> dict[ObjectKey, Object]:
             "controls": spec.controls,
         }
     return {key: with_at(value, ("metadata", "namespace"), key.namespace) for key, value in manifests.items()}
+
+
+def _has_fields(written: Json, live: Json) -> bool:
+    """Compare only the structure. A dry run shows other values, but no field that is missing."""
+    if isinstance(live, list):
+        return len(sequence(written)) >= len(live) and all(map(_has_fields, sequence(written), live))
+    if isinstance(live, dict):
+        return has_expressions([*mapping(written)]) or all(
+            _has_fields(at(written, name), live[name]) for name in live
+        )
+    return written is not None or live is None
 
 
 def _identify(value: Object) -> tuple[Ref, Object]:

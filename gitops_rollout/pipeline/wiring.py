@@ -63,6 +63,7 @@ from gitops_rollout.pipeline.connections import (
 from gitops_rollout.pipeline.schemas import PipelineSchemas
 from gitops_rollout.ports import Forge, Metrics, Repository, Routers, SourceRepository
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile._chart_record import with_recorded_charts
 from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.gate_groups import GateGroups
@@ -226,7 +227,8 @@ class PipelineParts:
     def _read_source_after(self, output_commit: str | None, commit: str) -> Source:
         """Read a source commit as a pass on `output_commit` would."""
         output = read_output(self.output, output_commit or None, self.pipeline.output.root)
-        return without_dropped_folders(self.reader, self.source, commit, output).read(commit)
+        reader = with_recorded_charts(self.reader, output)
+        return without_dropped_folders(reader, self.source, commit, output).read(commit)
 
     def _server_dry_run(self, commands: Commands) -> ServerDryRun | None:
         if self.cluster_observer is None or not self.pipeline.makes_dry_runs:

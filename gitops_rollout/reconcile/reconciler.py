@@ -43,6 +43,7 @@ from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile._chart_record import read_chart_record, with_recorded_charts
 from gitops_rollout.reconcile.attribution import author_trailers
 from gitops_rollout.reconcile.concurrency import WorkloadDecision, decide_within_limit
 from gitops_rollout.reconcile.decisions import PassDecisions
@@ -51,6 +52,7 @@ from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
+from gitops_rollout.reconcile.objects._rendered_origins import hold_rendered_origins
 from gitops_rollout.reconcile.objects._running_templates import keep_running_templates
 from gitops_rollout.reconcile.objects._service_move import ServiceMover
 from gitops_rollout.reconcile.objects._services import ServiceRewriter
@@ -339,7 +341,9 @@ class Reconciler:
             removed = self.output.removed_on_first_parent(remote_refs.output_head, output.root, NAME)
         keeps_passthrough = self._ignores_passthrough or source.repository_error
         passthrough = unchanged_passthrough(output) if keeps_passthrough else read_passthrough(source, output)
-        passthrough = replace(passthrough, dropped_folders=dropped_folders)
+        charts = read_chart_record(output).updated(source, output)
+        passthrough = hold_rendered_origins(passthrough, source, charts)
+        passthrough = replace(passthrough, dropped_folders=dropped_folders, chart_record=charts)
         unknown = tuple(find_unknown_workloads(output, keys)) if problems else ()
         passthrough = protect_new_workloads(hold_unknown_workloads(passthrough, output, unknown), keys)
         desired_state = build_desired_state(
@@ -403,7 +407,9 @@ class Reconciler:
         self.source.fetch(remote_refs.source_refs)
         report_progress("building and validating the specs")
         commit = remote_refs.source_commit
-        reader = self.reader and without_dropped_folders(self.reader, self.source, commit, output)
+        reader = self.reader and without_dropped_folders(
+            with_recorded_charts(self.reader, output), self.source, commit, output
+        )
         return (reader.read(commit), reader.dropped) if reader else (self.read_source(commit), None)
 
     def _detect_rewrites(self, remote_refs: RemoteRefs) -> tuple[tuple[Problem, ...], str | None]:

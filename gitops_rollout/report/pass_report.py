@@ -221,7 +221,10 @@ class Report:
             self.had_nothing_to_push
             and not self.source_error
             and not any(workload.depends_on_cluster or workload.metric_checks for workload in self.workloads)
-            and all(problem.code not in ("KUSTOMIZE_FAILED", "HELM_FAILED") for problem in self.problems)
+            and all(
+                problem.code not in ("KUSTOMIZE_FAILED", "HELM_FAILED", "HELM_DIGEST")
+                for problem in self.problems
+            )
         )
 
     @property

@@ -19,7 +19,9 @@ from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
+from gitops_rollout.source.helm._remote_charts import ChartAccess
 from gitops_rollout.source.items import ParsedFile, SourceItem, decode_parsed_files, encode_parsed_files
+from gitops_rollout.source.kustomize._post_build import read_variables, substitute_document
 from gitops_rollout.source.kustomize.folders import (
     Kustomizations,
     KustomizeFolder,
@@ -59,6 +61,7 @@ class CachedParser:
     kustomize: KustomizeRunner | None = None
     withholds_secrets: bool = False
     """Whether the pipeline publishes the source's objects except its plain Secrets."""
+    chart_access: ChartAccess = field(default_factory=ChartAccess)
 
     def parse_files(self, files: Sequence[SourceFile]) -> list[ParsedFile]:
         """Parse files, or load them from the cache in batches. The results are not in the files' order."""
@@ -132,6 +135,15 @@ class CachedParser:
         located, names = follow_renames(
             located, histories, self.options, withholds_secrets=self.withholds_secrets
         )
+        variables = read_variables(
+            folder.kustomizations[folder.file],
+            lambda path: self.repository.blob(folder.files[path].oid),
+            self.limits,
+        )
+        if variables is not None:
+            located = [
+                (substitute_document(found, file, variables, self.limits), file) for found, file in located
+            ]
         parsed_file, contents = self._classify(located)
         via = folder.path or "."
         items = (add_patch_hints(item, folder) for item in parsed_file.items)

@@ -25,6 +25,9 @@ from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.revision.config_maps import bind_config_maps
+from gitops_rollout.semantics._flux_variables import (
+    list_open_variables,
+)
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
@@ -51,7 +54,7 @@ def find_config_map(source: Source, namespace: str, name: str) -> SourceConfigMa
 
 def classify_config_map(manifest: Object) -> SourceConfigMap:
     """Decide whether a ConfigMap is versioned, and read its content."""
-    if is_encrypted(manifest):
+    if is_encrypted(manifest) or list_open_variables(manifest):
         return SourceConfigMap(ConfigMapStatus.UNVERSIONED)
     content = read_content(manifest)
     if parse_flag(at(manifest, "metadata", "annotations", VERSIONED_ANNOTATION)) is False:

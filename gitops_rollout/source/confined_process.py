@@ -1,7 +1,7 @@
 """Run kustomize or helm on files of the source: without the service's environment, and within limits.
 
-The program has no network, because the proxies point to a closed port, and it finds no other program and no
-plugin, because PATH and HOME are an empty folder.
+Unless it fetches a chart, the program has no network, because the proxies point to a closed port. It finds no
+other program and no plugin, because PATH and HOME are an empty folder.
 """
 
 import os
@@ -20,6 +20,7 @@ from pathlib import Path
 
 _DEAD_PROXY = "http://127.0.0.1:9"
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy", "ALL_PROXY", "all_proxy")
+_NETWORK_SETTINGS = (*_PROXIES, "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR")
 _MAX_ERROR_BYTES = 1 << 16
 _MIN_MEMORY_LIMIT = 2**30
 """A few YAML aliases or a loop in a template can ask for any amount of memory, so it is limited."""
@@ -59,10 +60,15 @@ def identify_binary(binary: Path) -> str:
     return f"{binary} {status.st_size} {status.st_mtime_ns}"
 
 
-def run_confined(command: Sequence[str], empty_folder: Path, timeout: float, max_bytes: int) -> Finished:
+def run_confined(
+    command: Sequence[str], empty_folder: Path, timeout: float, max_bytes: int, *, has_network: bool = False
+) -> Finished:
     """Run a program in `empty_folder`, and kill it when it exceeds a limit. Raises OSError."""
     environment = dict.fromkeys(("PATH", "HOME", "TMPDIR"), str(empty_folder)) | {"LC_ALL": "C", "TZ": "UTC"}
-    environment |= dict.fromkeys(_PROXIES, _DEAD_PROXY)
+    if has_network:
+        environment |= {name: os.environ[name] for name in _NETWORK_SETTINGS if name in os.environ}
+    else:
+        environment |= dict.fromkeys(_PROXIES, _DEAD_PROXY)
     environment["GOMAXPROCS"] = "4"  # the stack of every thread counts against the memory limit
     remaining = _deadline.get() - time.monotonic()
     memory = max(_MIN_MEMORY_LIMIT, _MEMORY_PER_OUTPUT_BYTE * max_bytes)

@@ -120,6 +120,15 @@ class DryCommit:
     """Empty if the file names none."""
 
 
+@dataclass(frozen=True, slots=True)
+class RenderedOrigin:
+    """A HelmRelease or Application that the pipeline renders, instead of passing it on."""
+
+    manifest: Object = field(default_factory=dict)
+    objects: frozenset[ObjectKey] = frozenset()
+    """Empty if the release is refused."""
+
+
 class _LazyDocuments(Mapping[_Key, _Value]):
     """A mapping of documents by identity that loads the content anew on each access.
 
@@ -317,7 +326,7 @@ class Source:
     None if one of them cannot be built.
     """
     charts: Mapping[WorkloadKey, str] = field(default_factory=dict)
-    """The path of the chart of each spec that a Helm release renders."""
+    """The path of the chart of each spec that a chart in the repository renders."""
     unreadable_files: tuple[str, ...] = ()
     """The files that make the source `partly_unreadable`, for messages."""
     suspects: tuple[Suspect, ...] = ()
@@ -326,6 +335,10 @@ class Source:
     """The documents of the `refused` workloads."""
     default_policy: str | None = None
     """The pipeline's default policy."""
+    chart_digests: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The digests of the archive and the OCI manifest of each remote chart, by its URL and version."""
+    rendered_origins: Mapping[ObjectKey, RenderedOrigin] = field(default_factory=dict)
+    """The key of an Application has no namespace if only its parent sets one."""
 
     def without_irrelevant_warnings(self) -> "Source":
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""
@@ -394,6 +407,9 @@ class Source:
             is_suspended(self.suspects, key, selection, self.policies.rollout_policies)
             for selection in self._list_selections(key, default)
         )
+
+    def find_rendered_origin(self, key: ObjectKey) -> RenderedOrigin | None:
+        return self.rendered_origins.get(key) or self.rendered_origins.get(replace(key, namespace=""))
 
     def may_hide(self, kind: str) -> bool:
         """Return whether an object of this kind may be in a part of the source that cannot be read."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache as memoize
 from functools import partial
 
-from gitops_rollout.api.json_values import text
+from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cache.content_cache import Cache
@@ -26,6 +26,8 @@ from gitops_rollout.source.classify.classification import parse_options_of
 from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
+from gitops_rollout.source.helm._origins.lookup import GROUPS
+from gitops_rollout.source.helm._remote_charts import ChartAccess
 from gitops_rollout.source.helm.chart_files import ChartFiles
 from gitops_rollout.source.helm.overlays import warn_of_unreached_objects
 from gitops_rollout.source.helm.release import NamedChart
@@ -33,7 +35,7 @@ from gitops_rollout.source.helm.releases import LocatedRelease, Releases, may_de
 from gitops_rollout.source.helm.runner import HelmRunner, find_helm_binary
 from gitops_rollout.source.helm.workload_selectors import widen_workload_selectors
 from gitops_rollout.source.hydrator import read_dry_commit
-from gitops_rollout.source.items import ItemCategory, ParsedFile
+from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.dangling import warn_of_dangling_names
 from gitops_rollout.source.kustomize.dropped import Layout
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
@@ -42,7 +44,14 @@ from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomi
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
 from gitops_rollout.source.lint.manifests.autoscalers import add_autoscaler_warnings
 from gitops_rollout.source.name_collisions import check_name_collisions
-from gitops_rollout.source.parsed_source import ObjectKey, Source, SourceObjects, Specs
+from gitops_rollout.source.parsed_source import (
+    LoadContent,
+    ObjectKey,
+    RenderedOrigin,
+    Source,
+    SourceObjects,
+    Specs,
+)
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 
@@ -159,13 +168,21 @@ class SourceReader:
         builds = [build for root in roots for build in self.parser.parse_root(kustomizations, root, skip)]
         parsed_files = self.parser.parse_files(discovered.files)
         parsed_files += [build.parsed_file for build in builds]
-        releases = self._find_releases(commit, parsed_files)
+        files = {file.path: file for file in discovered.files}
+        folders = {item.content_digest: build.folder for build in builds for item in build.parsed_file.items}
+        load_written = ContentLoader(self.parser, kustomizations, files, folders)
+        releases = self._find_releases(commit, parsed_files, load_written)
+        declared = [
+            item for file in parsed_files for item in file.items if item.category is ItemCategory.RELEASE
+        ]
+        # The objects that a HelmRelease refers to may be in any build.
+        skipped_releases = {located.key for located in releases.located if located.key in skip}
+        if len(skipped_releases) < len(skip) and any(at(item.value, "spec", "from") for item in declared):
+            return self.read(commit, skipped_releases)
         parsed_files = releases.expand(parsed_files, skip)
 
         # Check the documents against each other.
-        files = {file.path: file for file in discovered.files}
-        folders = {item.content_digest: build.folder for build in builds for item in build.parsed_file.items}
-        load_content = releases.extend_loader(ContentLoader(self.parser, kustomizations, files, folders))
+        load_content = releases.extend_loader(load_written)
         parsed = [item for parsed_file in parsed_files for item in parsed_file.items]
         parsed, load_content = opt_in(parsed, self.parser, load_content)
         grouped = group_documents(parsed, self.parser.options)
@@ -179,13 +196,12 @@ class SourceReader:
             *(parsed_file.problem for parsed_file in parsed_files if parsed_file.problem),
         ]
         specs, items = grouped.specs, grouped.items
-        charts = {located.title: located.release.chart for located in releases.located}
+        charts = {
+            located.title: located.release.chart for located in releases.located if not located.release.remote
+        }
         unidentified = {item.file for item in grouped.rest if item.category is ItemCategory.UNKNOWN}
         unreadable_files = tuple(sorted({problem.file for problem in unreadable} | unidentified))
         partly_unreadable = bool(unreadable_files)
-        declared = [
-            item for file in parsed_files for item in file.items if item.category is ItemCategory.RELEASE
-        ]
         tree = ChartFiles(repository, commit, self.parser.cache)
         suspects = SuspectSearch(self.parser, tree, discovered, [*items, *declared]).run(unreadable)
         policies = grouped.policies(self.parser.options)
@@ -224,6 +240,8 @@ class SourceReader:
             followed_renames={key: found for build in builds for key, found in build.names.followed.items()},
             find_unlisted_objects=partial(find_unlisted_objects, self.parser, kustomizations),
             charts={key: charts[item.built_by] for key, item in specs.items() if item.built_by in charts},
+            chart_digests=releases.remote.used,
+            rendered_origins=_list_origins(releases, items),
             withheld_secrets=frozenset(
                 ObjectKey(item.namespace, item.group, item.kind, item.name)
                 for item in grouped.rest
@@ -232,9 +250,11 @@ class SourceReader:
         ).without_irrelevant_warnings()
         return add_autoscaler_warnings(source, grouped.accepted_objects.values(), self.default_policy)
 
-    def _find_releases(self, commit: str, parsed_files: Sequence[ParsedFile]) -> Releases:
+    def _find_releases(
+        self, commit: str, parsed_files: Sequence[ParsedFile], load_content: LoadContent | None = None
+    ) -> Releases:
         releases = Releases(self.parser, self.helm, commit)
-        releases.add_declared(parsed_files)
+        releases.add_declared(parsed_files, load_content)
         if self.named_chart is not None:
             releases.add_named(self.named_chart, self.paths)
         return releases
@@ -261,6 +281,23 @@ class SourceReader:
         )
 
 
+def _list_origins(releases: Releases, items: Sequence[SourceItem]) -> dict[ObjectKey, RenderedOrigin]:
+    origins = {
+        ObjectKey(item.namespace, item.group, item.kind, item.name): RenderedOrigin()
+        for item in releases.replaced
+    }
+    for located in releases.located:
+        if located.origin is None:
+            continue
+        kind = text(located.origin["kind"])
+        metadata = mapping(located.origin["metadata"])
+        key = ObjectKey(text(metadata.get("namespace")), GROUPS[kind], kind, text(metadata["name"]))
+        rendered = (item for item in items if item.built_by == located.title)
+        objects = frozenset(ObjectKey(item.namespace, item.group, item.kind, item.name) for item in rendered)
+        origins[key] = RenderedOrigin(located.origin, objects)
+    return origins
+
+
 def _describe_release(located: LocatedRelease, overlay: Build | None = None) -> Build:
     inputs = (*located.inputs, *(overlay.inputs if overlay else ()))
     overlay_key = overlay.key if overlay else ""
@@ -284,6 +321,7 @@ def make_reader(
         Limits.configured(limits),
         KustomizeRunner(binary, settings.timeout, limits.file_bytes) if binary else None,
         withholds_secrets=pipeline.publishes_passthrough and not pipeline.secrets,
+        chart_access=ChartAccess(pipeline.source, pipeline.chart_repositories),
     )
     publishes, observes = pipeline.publishes_passthrough, pipeline.observes
     reaches_routers = pipeline.cluster is not None and pipeline.cluster.router_credentials is not None

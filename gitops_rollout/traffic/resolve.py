@@ -21,6 +21,11 @@ from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway, Picker
 from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.semantics._flux_variables import (
+    has_expressions,
+    list_open_variables,
+    refuse_open_variables,
+)
 from gitops_rollout.traffic._service_route import resolve_service_route
 from gitops_rollout.traffic.gateway_api import defaults
 from gitops_rollout.traffic.gateway_api.other_routes import warn_of_exposed_rules
@@ -54,6 +59,8 @@ def resolve_route(merged: MergedPolicy, route_input: RouteInput | None) -> Merge
         routed = [index for index, step in enumerate(merged.policy.steps) if step.traffic is not None]
         problems = [invalid_policy(f"steps[{index}].traffic", message) for index in routed]
         return _without_route(merged, problems) if problems else merged
+    if problems := [problem.under("route") for problem in _find_open_variables(route_input)]:
+        return _without_route(merged, problems)
     if route_input.routing.services:
         return _resolve_services(merged, route_input)
     if route_input.route_kind != MODEL_ROUTE:
@@ -63,6 +70,22 @@ def resolve_route(merged: MergedPolicy, route_input: RouteInput | None) -> Merge
         return _without_route(merged, gateway)
     merged = replace(merged, warnings=(*merged.warnings, *bypass_warnings(route_input, gateway)))
     return _with_route(merged, gateway, model_route_origins(route_input, gateway))
+
+
+def _find_open_variables(route_input: RouteInput) -> Iterator[Problem]:
+    """Refuse to copy a variable into the workload's folder, where Flux substitutes none."""
+    for named in (route_input, *route_input.more_routes):
+        if list_open_variables(named.route):
+            yield refuse_open_variables(
+                named.route, "a generated route gets no variables. Name the Service behind it instead"
+            )
+    for name in route_input.routing.services:
+        service = route_input.neighbours.get("Service", name)
+        copied = [at(service, "spec", "ports"), at(service, "spec", "selector")]
+        if list_open_variables(service) and has_expressions(copied):
+            yield refuse_open_variables(
+                service, f"a route needs the ports and the selector of Service {name}"
+            )
 
 
 def _resolve_services(merged: MergedPolicy, route_input: RouteInput) -> MergedPolicy:

@@ -16,7 +16,7 @@ spec:
   - name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A Helm chart of the same repository, and the values with which it is rendered.
+        description: A Helm chart, and the values with which it is rendered.
         properties:
           apiVersion:
             type: string
@@ -25,7 +25,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: A Helm chart of the same repository, and the values with which it is rendered.
+            description: A Helm chart, and the values with which it is rendered.
             properties:
               apiVersions:
                 description: API versions that the chart sees besides helm's built-in ones.
@@ -33,7 +33,7 @@ spec:
                   type: string
                 type: array
               chart:
-                description: Path of the chart's folder or .tgz archive, relative to this file. A leading / starts at the repository's root.
+                description: 'Path of the chart''s folder or .tgz archive, relative to this file. A leading / starts at the repository''s root. With a repository: the chart''s name.'
                 minLength: 1
                 type: string
               crds:
@@ -57,6 +57,28 @@ spec:
                   - path
                   type: object
                 type: array
+              from:
+                description: The object of Flux or Argo CD that states a release.
+                properties:
+                  file:
+                    description: Its file, or its ApplicationSet's, if the pipeline does not read that.
+                    type: string
+                  kind:
+                    description: 'HelmRelease or Application. Values: HelmRelease, Application.'
+                    pattern: ^([Hh][Ee][Ll][Mm][-_ ]?[Rr][Ee][Ll][Ee][Aa][Ss][Ee]|[Aa][Pp][Pp][Ll][Ii][Cc][Aa][Tt][Ii][Oo][Nn])$
+                    type: string
+                  name:
+                    description: Its name; that of the ChartRelease by default.
+                    type: string
+                  skipVerify:
+                    description: Accept that the signature which Flux verifies is not checked.
+                    type: boolean
+                  sourceFile:
+                    description: The file of a HelmRelease's chart source, if several have that name.
+                    type: string
+                required:
+                - kind
+                type: object
               hooks:
                 description: 'How a chart''s hooks are treated. They are never run. Values: Refuse, Skip.'
                 pattern: ^([Rr][Ee][Ff][Uu][Ss][Ee]|[Ss][Kk][Ii][Pp])$
@@ -86,6 +108,9 @@ spec:
               releaseName:
                 description: The release's name; metadata.name by default.
                 type: string
+              repository:
+                description: The oci:// or https:// URL of a remote chart's repository.
+                type: string
               values:
                 description: Values that override the files.
                 x-kubernetes-preserve-unknown-fields: true
@@ -95,8 +120,9 @@ spec:
                   minLength: 1
                   type: string
                 type: array
-            required:
-            - chart
+              version:
+                description: The exact version of a remote chart.
+                type: string
             type: object
         required:
         - spec

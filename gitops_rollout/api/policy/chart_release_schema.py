@@ -2,7 +2,7 @@
 
 import re
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema
 
@@ -80,14 +80,40 @@ class FileValue(DocumentModel):
     path: _Path = Field(description="The file, relative to this one.")
 
 
-class ReleaseSpec(DocumentModel):
-    """A Helm chart of the same repository, and the values with which it is rendered."""
+class ReleaseOrigin(DocumentModel):
+    """The object of Flux or Argo CD that states a release."""
 
+    kind: Literal["HelmRelease", "Application"] = Field(description="HelmRelease or Application.")
+    name: str = Field(default="", description="Its name; that of the ChartRelease by default.")
+    file: str = Field(
+        default="", description="Its file, or its ApplicationSet's, if the pipeline does not read that."
+    )
+    source_file: str = Field(
+        default="", description="The file of a HelmRelease's chart source, if several have that name."
+    )
+    skip_verify: bool = Field(
+        default=False, description="Accept that the signature which Flux verifies is not checked."
+    )
+
+
+class ReleaseSpec(DocumentModel):
+    """A Helm chart, and the values with which it is rendered."""
+
+    origin: ReleaseOrigin | None = Field(
+        default=None,
+        alias="from",
+        description="The HelmRelease or Application to render, instead of a chart and values.",
+    )
+    repository: str = Field(
+        default="", description="The oci:// or https:// URL of a remote chart's repository."
+    )
+    version: str = Field(default="", description="The exact version of a remote chart.")
     chart: _Path = Field(
+        default="",
         description=(
             "Path of the chart's folder or .tgz archive, relative to this file. A leading / starts at the "
-            "repository's root."
-        )
+            "repository's root. With a repository: the chart's name."
+        ),
     )
     values_files: list[_Path] = Field(
         default=[], description="Values files. A later file overrides an earlier one."

@@ -14,6 +14,7 @@ from pydantic import Field, ValidationError, model_validator
 
 from gitops_rollout.api.json_values import Json, Object, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings._chart_repositories import ChartRepositoryModel
 from gitops_rollout.api.settings.credentials_schema import (
     CredentialsPairModel,
     SignersModel,
@@ -207,6 +208,9 @@ class PipelineModel(StrictModel):
     dynamo_version: DynamoVersion = Field(
         default=None,
         description="The Dynamo release to validate against, such as v1.6; any supported release by default.",
+    )
+    chart_repositories: list[ChartRepositoryModel] = Field(
+        default=[], description="The repositories from which charts may be fetched; none by default."
     )
 
     @model_validator(mode="after")
@@ -460,6 +464,7 @@ def _build_pipeline(model: PipelineModel) -> Pipeline:
         crds=tuple(model.crds),
         relaxed_rules=tuple(model.relaxed_rules),
         dynamo_version=model.dynamo_version,
+        chart_repositories=tuple(repository.settings() for repository in model.chart_repositories),
     )
 
 

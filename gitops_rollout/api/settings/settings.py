@@ -169,6 +169,17 @@ class MetricsSettings:
     """Extra request headers, such as X-Scope-OrgID to select a tenant. Never secrets."""
 
 
+@dataclass(frozen=True, slots=True)
+class ChartRepository:
+    """A URL at and below which charts may be fetched, and the login for it."""
+
+    url: str
+    username: Secret | None = None
+    password: Secret | None = None
+    ca_file: str | None = None
+    plain_http: bool = False
+
+
 class NotificationFormat(StrEnum):
     """The payload format that a receiver of notifications expects."""
 
@@ -288,6 +299,7 @@ class Pipeline:
     """The rules copied from upstream that only warn."""
     dynamo_version: str | None = None
     """The release of Dynamo's operator, such as `v1.6`; None: not configured."""
+    chart_repositories: tuple[ChartRepository, ...] = ()
 
     @property
     def label(self) -> str:

@@ -17,7 +17,7 @@ from rich.markup import escape
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
@@ -34,6 +34,7 @@ from gitops_rollout.cluster.apply.adoption import (
 )
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.apply.port import Applier
+from gitops_rollout.cluster.sync_tools._live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
@@ -112,12 +113,12 @@ def adopt(
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
             )
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
-        resolved = replace(runner.pipeline.output, url=resolve_repository_url(runner.pipeline.output.url))
-        adopter = Adopter(resolved, restriction_of(runner.pipeline), former_pipeline)
         reviewer = _build_reviewer(runner, report.source_commit, accept, accepted)
         hand_over = HandOver(editor, runner.pipeline.output, _published_objects(output), accepted, reviewer)
         survey = hand_over.survey()
         _check_options(hand_over, survey, take=take)
+        variables = LiveVariables(editor, survey, runner.pipeline.output)
+        adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
         takes_fields = takes_fields and not is_held
         output = _prepare_taking(runner, cluster, report) if takes_fields else output
@@ -135,7 +136,7 @@ def adopt(
             for workload in report.workloads
         ]
     problems = tuple(
-        replace(problem, message=complete_text(problem.message, where.cli_options))
+        replace(problem, message=complete_text(variables.mask(problem.message), where.cli_options))
         for adoption in by_folder.values()
         for problem in adoption.problems
     )
@@ -201,6 +202,13 @@ def _prepare_taking(runner: PipelineRunner, cluster: Applier, preview: Report) -
             cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
     report = runner.publish(datetime.now(UTC)) if preview.commits else preview
     return read_output(runner.output, report.output_commit, runner.pipeline.output.root)
+
+
+def _build_adopter(pipeline: Pipeline, former_pipeline: str, variables: LiveVariables) -> Adopter:
+    resolved = replace(pipeline.output, url=resolve_repository_url(pipeline.output.url))
+    return Adopter(
+        resolved, restriction_of(pipeline), former_pipeline, dict if pipeline.apply else variables.substitute
+    )
 
 
 def _build_reviewer(

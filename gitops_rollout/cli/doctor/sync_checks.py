@@ -40,9 +40,11 @@ def check_sync_tools(
         live = observer.live(manifest) if is_published_workload(manifest) else None
         lives[name_of(manifest, "")] = live if isinstance(live, dict) else {}
     yield from _check_waiting(tools, pipeline.output)
-    owners = tuple(find_old_owners(tools, pipeline.output, lives))
-    if fleet.source is not None:
-        owners = OwnerReviewer(pipeline, fleet.source).add_holds(observer.cluster, tools, owners)
+    reviewer = OwnerReviewer(pipeline, fleet.source) if fleet.source is not None else None
+    rendered = reviewer.list_rendered(tools) if reviewer else set()
+    owners = tuple(find_old_owners(tools, pipeline.output, lives, rendered=rendered))
+    if reviewer is not None:
+        owners = reviewer.add_holds(observer.cluster, tools, owners)
     for hold in dict.fromkeys(hold for owner in owners for hold in owner.holds):
         yield (
             f"hand-over: {sanitize_cluster_text(hold.id)}",

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import TypeVar
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
@@ -83,6 +84,8 @@ class Adopter:
     output_settings: OutputSettings
     restriction: Restriction = UNRESTRICTED
     former_owner: str = ""
+    substitute: Callable[[Object], Object] = dict
+    """Changes a pass-through object as its sync tool would. It is used only in dry runs."""
 
 
 def plan_adoption(
@@ -102,6 +105,11 @@ def plan_adoption(
         manifests, forbidden = split_by_restriction(
             folder, record, list(read_manifests(output, path)), cluster
         )
+        if not take:
+            manifests = [
+                found if found.subfolder else replace(found, value=adopter.substitute(found.value))
+                for found in manifests
+            ]
         if take and adopter.former_owner:
             record = _record_owned(
                 record, _transfer_ownership(manifests, adopter.former_owner, record, cluster), cluster

@@ -86,7 +86,8 @@ class HandOver:
             if owner.name.kind == HELM_RELEASE and owner.syncer is not None and owner.syncer.objects is None:
                 objects = read_release_objects(self.cluster, owner.syncer.live, lives.keys())
                 tools.syncers[owner.name] = replace(owner.syncer, objects=objects)
-        owners = tuple(find_old_owners(tools, self.output, lives, self.accepted))
+        rendered = self.reviewer.list_rendered(tools) if self.reviewer else set()
+        owners = tuple(find_old_owners(tools, self.output, lives, self.accepted, rendered))
         if self.reviewer is not None:
             owners = self.reviewer.add_holds(self.cluster, tools, owners)
         others = {

@@ -37,6 +37,14 @@ class OwnerReviewer:
     forced_owners: Collection[str] = ()
     """The owners that `--from` stops although they have other objects."""
 
+    def list_rendered(self, tools: SyncTools) -> set[ObjectName]:
+        """Return the live HelmReleases and Applications that the pipeline renders."""
+        origins = {
+            name: self.source.find_rendered_origin(key_of(syncer.live))
+            for name, syncer in tools.syncers.items()
+        }
+        return {name for name, origin in origins.items() if origin and origin.objects}
+
     def add_holds(
         self, cluster: Cluster, tools: SyncTools, owners: Sequence[OldOwner]
     ) -> tuple[OldOwner, ...]:

@@ -105,6 +105,13 @@ def _describe_removal(owner: OldOwner) -> str:
     name, parent, live = owner.name, owner.parent, owner.syncer.live if owner.syncer is not None else {}
     if parent is None:
         step = f"Run: kubectl delete {name.kind.lower()}.{name.group} {name.name} -n {name.namespace}"
+    elif owner.is_rendered:
+        step = (
+            f"Keep its file, which the pipeline renders. It can stay stopped, but in a rebuilt "
+            f"cluster {parent} would start it again."
+        )
+        if parent.kind != APPLICATION_SET:
+            step += " To prevent that, exclude the file there, or remove that object if it is stopped too."
     elif parent.kind == APPLICATION_SET:
         step = f"Take it out of the generator of {parent}, or delete that if it has no other Application."
     else:

@@ -5,7 +5,7 @@ tracking id. Marks outlive their owner. An owner's *parent* is the syncer that a
 would revert a change to any field that it declares.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -77,6 +77,8 @@ class OldOwner:
     obstacle: Obstacle | None = None
     holds: tuple[SyncHold, ...] = ()
     """The settings and references that a hand-over would break. After it, those that are still broken."""
+    is_rendered: bool = False
+    """Whether the pipeline renders it, so that its file has to stay."""
 
     @property
     def id(self) -> str:
@@ -89,10 +91,13 @@ def find_old_owners(
     output: OutputSettings,
     lives: Mapping[ObjectName, Object],
     accepted: frozenset[str] = frozenset(),
+    rendered: Collection[ObjectName] = (),
 ) -> list[OldOwner]:
     """Return the old owners of `lives`, the output's objects. One that is missing or was not read is empty.
 
     `accepted` are the ids of owners to take from although they have other objects, or cannot be seen.
+    `rendered` are the HelmReleases and Applications that the pipeline renders. A Kustomization that applies
+    nothing else is an old owner too.
     """
     marked: dict[ObjectName, list[ObjectName]] = {}
     for name, live in lives.items():
@@ -102,6 +107,11 @@ def find_old_owners(
         name
         for name, syncer in tools.syncers.items()
         if syncer.is_local and not lives.keys().isdisjoint(syncer.objects or ())
+    }
+    listing |= {
+        name
+        for name, syncer in tools.syncers.items()
+        if name.kind == KUSTOMIZATION and _applies_only(syncer, rendered)
     }
     owners = []
     for name in sorted(marked.keys() | listing):
@@ -115,9 +125,27 @@ def find_old_owners(
             continue
         else:
             owner = _describe_owner(syncer, its_marked, tools, lives)
+            owner = _with_rendered(owner, rendered)
         obstacles = _find_obstacles(owner, tools, lives, is_accepted=owner.id in accepted)
         owners.append(replace(owner, obstacle=next(obstacles, None)))
     return owners
+
+
+def _applies_only(syncer: Syncer, names: Collection[ObjectName]) -> bool:
+    applied = [name for name in syncer.objects or () if name.group != GROUP]
+    return bool(applied) and all(name in names for name in applied)
+
+
+def _with_rendered(owner: OldOwner, rendered: Collection[ObjectName]) -> OldOwner:
+    """Count the rendered releases among the objects that an owner hands over."""
+    taken = tuple(name for name in owner.others if name in rendered)
+    others = tuple(name for name in owner.others if name not in rendered)
+    owner = replace(
+        owner, objects=(*owner.objects, *taken), others=others, is_rendered=owner.name in rendered
+    )
+    if taken and owner.state is OwnerState.MOVED_ON and not unrelated_objects(owner):
+        return replace(owner, state=OwnerState.ACTIVE)
+    return owner
 
 
 def marks_of(live: Object) -> Iterator[ObjectName]:
@@ -264,7 +292,7 @@ def _find_application_obstacles(
     if len(applications_in(owner.project, owner.name.name, tools)) > 1:
         yield Obstacle.NAMESAKE
     instances = (
-        at(lives[name], "metadata", "labels", "app.kubernetes.io/instance") for name in owner.objects
+        at(lives.get(name), "metadata", "labels", "app.kubernetes.io/instance") for name in owner.objects
     )
     if not owner.marked and owner.name.name in instances:
         yield Obstacle.LABEL_TRACKING

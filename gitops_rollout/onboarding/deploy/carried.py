@@ -10,11 +10,16 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.output.render.flux import PART_LABEL
+from gitops_rollout.passthrough._post_build import PARTS, merge_post_builds
 from gitops_rollout.passthrough.sync_review import list_carried
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.sync_folders import list_synced_folders
 
-_PARTS_BY_FIELD = {"decryption": "=others", "dependsOn": " in (others, cluster)"}
+_PARTS_BY_FIELD = {
+    "decryption": "=others",
+    "dependsOn": " in (others, cluster)",
+    "postBuild": f" in ({', '.join(PARTS)})",
+}
 """The fields that only some folders get. An abort must not wait for a dependency."""
 _OWNERSHIP_LABELS = (
     "kustomize.toolkit.fluxcd.io/",
@@ -59,6 +64,7 @@ def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) 
     """Return the output's GitRepository, and its Kustomization with patches for those that it creates."""
     fields = _collect_fields(owners)
     fields["dependsOn"] = _collect_dependencies(owners)
+    fields["postBuild"] = merge_post_builds(owners, namespace_of(parent))
     metadata = _collect_metadata(owners)
     patches = [
         _build_patch(_PARTS_BY_FIELD.get(name, ""), {"spec": {name: value}})

@@ -59,7 +59,7 @@ def list_urls(value: Json) -> Iterator[str]:
     """Yield the URL of each server that the settings name."""
     for name, member in mapping(value).items():
         if name == "url":
-            yield text(member)
+            yield text(member).replace("oci://", "http://") if at(value, "plainHttp") else text(member)
         for nested in (member, *sequence(member)):
             yield from list_urls(nested)
 

@@ -189,7 +189,7 @@ def _server_ports(settings: Object, cluster: ClusterFacts) -> Iterator[Json]:
     """Yield the ports that the service connects to. A NetworkPolicy sees those of pods, not of Services."""
     services = {f"{name_of(value)}.{namespace_of(value)}": value for value in cluster.of_kind("Service")}
     for url in map(urlsplit, ("https://kubernetes.default", *list_urls(settings))):
-        port = url.port or {"http": 80, "https": 443}.get(url.scheme, 22)
+        port = url.port or {"http": 80, "https": 443, "oci": 443}.get(url.scheme, 22)
         service = services.get((url.hostname or "").partition(".svc")[0])
         ports = (mapping(entry) for entry in sequence(at(service, "spec", "ports")))
         yield next((entry.get("targetPort", port) for entry in ports if entry.get("port") == port), port)

@@ -77,11 +77,13 @@ def build_sync_setup(
     namespace = min(namespaces) if len(namespaces) == 1 else _DEFAULT_NAMESPACES[tool]
     prefix = "" if is_alone else f"{pipeline.name}."
     if tool is SyncTool.FLUX:
-        # A service account and a decryption key are looked up in the Kustomization's own namespace.
+        # Service accounts, decryption keys and variables are looked up in the Kustomization's own namespace.
         bound = (
             owner
             for owner in owners
-            if at(owner, "spec", "serviceAccountName") or at(owner, "spec", "decryption")
+            if at(owner, "spec", "serviceAccountName")
+            or at(owner, "spec", "decryption")
+            or at(owner, "spec", "postBuild", "substituteFrom")
         )
         home = next(map(namespace_of, bound), namespace)
         objects = carry_to_flux(owners, *_flux_objects(pipeline.output, model, namespace, prefix, home))

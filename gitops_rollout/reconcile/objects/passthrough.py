@@ -38,6 +38,7 @@ from gitops_rollout.output.render.root import (
 from gitops_rollout.passthrough._edits.finder import WATCHED_KINDS, Edit
 from gitops_rollout.passthrough.attachments.gaps import COPY_OF
 from gitops_rollout.passthrough.reference_index import DATA_KINDS, parse_object
+from gitops_rollout.reconcile._chart_record import ChartRecord
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -78,6 +79,8 @@ class PassThrough:
     """The files of the generated copies of policies, which are not in the source."""
     edits: Mapping[str, Mapping[ObjectKey, Edit]] = field(default_factory=dict)
     """By namespace, the objects whose source differs from the output in a way that could cut off its pods."""
+    chart_record: ChartRecord | None = None
+    """None leaves the record alone."""
 
     def stays_by_item(self) -> dict[NamespacedName, bool]:
         """Map every published object to whether it stays: it is still in the source, or it holds data.
@@ -282,6 +285,8 @@ def passthrough_files(
     files = complete(files)
     if passthrough.dropped_folders is not None:
         files |= render_dropped_folders(output, passthrough.dropped_folders)
+    if passthrough.chart_record is not None:
+        files |= passthrough.chart_record.render(output)
     before = output.aggregates()
     # A folder that this pass must not change stays in the root kustomization if it is listed there now.
     folders += passthrough.skipped_folders & set(listed_resources(before.get("kustomization.yaml")))

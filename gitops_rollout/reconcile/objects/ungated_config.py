@@ -12,6 +12,9 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.semantics._flux_variables import (
+    list_open_variables,
+)
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import Source
 
@@ -29,7 +32,12 @@ def warn_of_ungated_config(
             before = listing.files.get(config.filename) if listing is not None else None
             if config.group or config.kind not in ("ConfigMap", "Secret") or before in (None, config.raw):
                 continue
-            if versioned and config.kind == "ConfigMap" and not is_encrypted(read_object(config.raw)):
+            value = read_object(config.raw)
+            if (
+                versioned
+                and config.kind == "ConfigMap"
+                and not (is_encrypted(value) or list_open_variables(value))
+            ):
                 continue
             workload_names = _workloads_using(config, source)
             if workload_names:

@@ -42,6 +42,11 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import index_kinds_by_alias
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from gitops_rollout.kinds.revision.references import find_config_maps
+from gitops_rollout.semantics._flux_variables import (
+    holds_only_variables,
+    list_open_variables,
+    refuse_open_variables,
+)
 from gitops_rollout.semantics.sops import is_ciphertext, is_encrypted
 from gitops_rollout.source.broken.outlines import find_outlines
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
@@ -73,7 +78,7 @@ from gitops_rollout.source.lint.manifests.document import lint_manifest
 from gitops_rollout.traffic.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
 from gitops_rollout.traffic.kthena.schema import model_route_problems
 
-CACHE_FORMAT = 18
+CACHE_FORMAT = 19
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
 
 _MAX_OBJECT_BYTES = 1536 * 1024
@@ -296,14 +301,17 @@ def _classify_other(
     """Classify an object that is neither a workload nor a policy."""
     is_secret = (item.group, item.kind) == ("", "Secret")
     encrypted = uses_sops(value, raw, is_secret=is_secret)
-    if is_secret and not options.secrets:
+    if options.applies and options.publishes_passthrough and list_open_variables(value):
+        problem = refuse_open_variables(value, "`apply: true` does not substitute. Sync the output with Flux")
+        return replace(item, category=ItemCategory.OTHER).with_problem(problem), b""
+    if is_secret and not options.secrets and not holds_only_variables(value):
         warning = why_withheld(value, encrypted=encrypted, applies=options.applies)
         if warning is not None:
             return replace(item, category=ItemCategory.KEPT).with_warnings([warning]), b""
     if encrypted and options.publishes_passthrough:
-        problem = why_undecryptable(value, applies=options.applies)
-        if problem is not None:
-            return replace(item, category=ItemCategory.OTHER).with_problem(problem), b""
+        undecryptable = why_undecryptable(value, applies=options.applies)
+        if undecryptable is not None:
+            return replace(item, category=ItemCategory.OTHER).with_problem(undecryptable), b""
         item = item.with_warnings([published_encrypted(value, is_whole_file=item.document == 1)])
     if options.publishes_passthrough and not encrypted:
         item = _check_admission(item, value, options)
@@ -373,6 +381,14 @@ _ANNOTATION_LOST = "kustomize reserves and drops this, so the cluster does not g
 def _classify_workload(
     item: SourceItem, value: Object, kind: Kind, options: ParseOptions
 ) -> tuple[SourceItem, bytes]:
+    if list_open_variables(value):
+        remedy = (
+            "a revision must be known in full. Let the pods read it from a Secret or ConfigMap, as with "
+            "`secretKeyRef`"
+        )
+        return replace(item, category=ItemCategory.REFUSED).with_problem(
+            refuse_open_variables(value, remedy)
+        ), b""
     checked = kind.check(value, options.default_namespace)
     item = replace(
         item,

@@ -68,7 +68,10 @@ def unpack(raw: bytes, path: str, budget: Budget, depth: int) -> Chart:
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as archive:
             files = dict(_read_members(archive, plain, path, budget))
     except (OSError, EOFError, ValueError, RecursionError, zlib.error, tarfile.TarError):
-        message = f"{path} is not a chart archive. Commit the file that helm packed, without Git LFS"
+        remedy = (
+            "Check its repository" if "://" in path else "Commit the file that helm packed, without Git LFS"
+        )
+        message = f"{path} is not a chart archive. {remedy}"
         raise NotRendered("HELM_FAILED", message) from None
     return unpack_subcharts(files, path, budget, depth)
 

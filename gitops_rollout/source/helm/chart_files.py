@@ -1,8 +1,8 @@
-"""Read a chart, its dependencies and values files from a commit. Nothing is fetched.
+"""Read a chart, its dependencies and values files from a commit.
 
-A dependency is vendored under `charts/`, as a folder or an archive. If it is not, and its repository is a
-`file://` path, that folder of the repository is added, as `helm dependency build` would. Symbolic links are
-followed to files of the repository only.
+A dependency is vendored under `charts/`, as a folder or an archive. If it is not, it is added as by `helm
+dependency build`: from a `file://` folder of the repository, or from a chart repository that the settings
+allow. Symbolic links are followed to files of the repository only.
 
 Problem codes: HELM_NOT_FOUND, HELM_REMOTE, OUT_OF_BOUNDS, LIMIT.
 """
@@ -12,7 +12,8 @@ import json
 import posixpath
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import astuple, dataclass, field
 
 from gitops_rollout import __version__
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
@@ -20,6 +21,7 @@ from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.source.helm._remote_charts import ChartAccess, RemoteCharts
 from gitops_rollout.source.helm.archives import (
     Budget,
     Chart,
@@ -29,7 +31,7 @@ from gitops_rollout.source.helm.archives import (
     unpack,
     unpack_subcharts,
 )
-from gitops_rollout.source.helm.release import NotRendered, resolve_path
+from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
 from gitops_rollout.source.symlinks import REGULAR, SYMLINK, OutOfBounds, resolve_symlink
 
 _CHART_FILE = "Chart.yaml"
@@ -69,6 +71,9 @@ class ChartFiles:
     cache: Cache
     _folders: dict[str, dict[str, Entry]] = field(default_factory=dict)
     _inputs: dict[str, dict[str, str]] = field(default_factory=dict)
+    remote: RemoteCharts | None = None
+    _dependencies: dict[str, list[RemoteChart]] = field(default_factory=dict)
+    """The remote dependencies of each folder that `list_inputs` has seen."""
 
     def find_file(self, path: str) -> Entry:
         """Return the regular file at `path`, or the one that a link there leads to."""
@@ -92,15 +97,22 @@ class ChartFiles:
             return {path: archive.oid, archive.path: archive.oid}
         if path not in self._inputs:
             tree = self.repository.tree(self.commit, path) or ""
-            links, siblings = self._list_references(path, tree)
+            links, siblings, *remote = self._list_references(path, tree)
+            self._dependencies[path] = [RemoteChart(*fields) for fields in remote]
             inputs = {path: tree} | {target.path: target.oid for target in map(self.find_file, links)}
             for sibling in siblings:
                 inputs |= self.list_inputs(sibling, depth + 1)
             self._inputs[path] = inputs
         return self._inputs[path]
 
-    def collect(self, path: str, budget: Budget, depth: int = 0) -> Chart:
-        """Read the chart in the folder or archive `path`, with all its dependencies."""
+    def _list_remote_dependencies(self, path: str) -> list[RemoteChart]:
+        return [chart for folder in self.list_inputs(path) for chart in self._dependencies.get(folder, ())]
+
+    def collect(self, path: str | RemoteChart, budget: Budget, depth: int = 0) -> Chart:
+        """Read the chart in the folder or archive `path`, or a remote one, with all its dependencies."""
+        if isinstance(path, RemoteChart):
+            remote = self.remote or RemoteCharts(ChartAccess(), None, self.cache)
+            return unpack(remote.read_archive(path), path.url, budget, depth)
         check_depth(path, depth)
         if path.endswith(".tgz"):
             return unpack(self.repository.blob(self.find_file(path).oid), path, budget, depth)
@@ -109,13 +121,15 @@ class ChartFiles:
         return {**chart, **{name: self.collect(sibling, budget, depth + 1) for name, sibling in siblings}}
 
     def _list_references(self, path: str, tree: str) -> list[list[str]]:
-        """Return the paths of a chart's symbolic links, and those of its `file://` dependencies."""
+        """Return a chart's symbolic links, its `file://` dependencies, and then each remote one."""
         key = f"chart-{hashlib.sha256(json.dumps([__version__, path, tree]).encode()).hexdigest()}"
         raw = self.cache.get(key)
         if raw is None:
             siblings = [sibling for _, sibling in _find_siblings(self._read_folder(path, Budget(), 0), path)]
             links = [entry.path for entry in self.repository.walk(self.commit, path) if entry.mode == SYMLINK]
-            raw = json.dumps([links, siblings]).encode()
+            local = [sibling for sibling in siblings if isinstance(sibling, str)]
+            remote = [astuple(sibling) for sibling in siblings if isinstance(sibling, RemoteChart)]
+            raw = json.dumps([links, local, *remote]).encode()
             self.cache.put(key, raw)
         references: list[list[str]] = json.loads(raw)
         return references
@@ -123,8 +137,7 @@ class ChartFiles:
     def _read_folder(self, path: str, budget: Budget, depth: int) -> Chart:
         if self.repository.tree(self.commit, posixpath.join(path, _CHART_FILE)) is None:
             message = (
-                f"there is no {posixpath.join(path, _CHART_FILE)} in the repository. Commit the chart there; "
-                "nothing is fetched"
+                f"there is no {posixpath.join(path, _CHART_FILE)} in the repository. Commit the chart there"
             )
             raise NotRendered("HELM_NOT_FOUND", message)
         files = {}
@@ -150,8 +163,8 @@ class ChartFiles:
             raise NotRendered("OUT_OF_BOUNDS", message) from None
 
 
-def _find_siblings(chart: Chart, path: str) -> Iterator[tuple[str, str]]:
-    """Yield, for each dependency that is not vendored, its place in the chart and its repository path."""
+def _find_siblings(chart: Chart, path: str) -> Iterator[tuple[str, str | RemoteChart]]:
+    """Yield, for each dependency that is not vendored, its place in the chart and where it comes from."""
     for prefix in (match[1] for name in chart if (match := _CHART_FILES.fullmatch(name))):
         folder = posixpath.join(path, prefix).rstrip("/")
         present = set(_list_subcharts(chart, prefix))
@@ -161,15 +174,33 @@ def _find_siblings(chart: Chart, path: str) -> Iterator[tuple[str, str]]:
             if name in present:
                 continue
             is_relative = origin.startswith(_LOCAL) and not origin.startswith(f"{_LOCAL}/")
-            sibling = resolve_path(folder, origin.removeprefix(_LOCAL)) if is_relative else None
+            sibling: str | RemoteChart | None = None
+            if is_relative:
+                sibling = resolve_path(folder, origin.removeprefix(_LOCAL))
+            elif origin.startswith(("oci://", "https://", "http://")):
+                sibling = _resolve_remote(dependency, _parse(chart.get(f"{prefix}Chart.lock")), folder)
             if sibling is None:
                 message = (
-                    f"the dependency {name[:60]!r} is not vendored, and nothing is fetched. Run `helm "
+                    f"the dependency {name[:60]!r} is not vendored, and has no URL. Run `helm "
                     f"dependency build {folder or '.'}` and commit its charts folder"
                 )
                 raise NotRendered("HELM_REMOTE", message)
             present.add(name)
             yield f"{prefix}charts/local-{len(present)}.tgz", sibling
+
+
+def _resolve_remote(dependency: Json, lock: Json, folder: str) -> RemoteChart:
+    """Take the dependency's version if it is exact, and otherwise that of Chart.lock."""
+    name = text(at(dependency, "name"))
+    url = text(at(dependency, "repository"))
+    locked = (entry for entry in sequence(at(lock, "dependencies")) if at(entry, "name") == name)
+    with suppress(NotRendered):
+        return RemoteChart.parse(url, name, text(at(dependency, "version")))
+    try:
+        return RemoteChart.parse(url, name, text(at(next(locked, dependency), "version")))
+    except NotRendered as error:
+        message = f"{error}, or run `helm dependency build {folder or '.'}` and commit the result"
+        raise NotRendered("HELM_REMOTE", message) from None
 
 
 def _list_subcharts(chart: Chart, prefix: str) -> Iterator[str]:

@@ -1,7 +1,8 @@
 """Parse helm's output into objects, complete them as `helm install` would, and compare two renderings."""
 
 import re
-from collections.abc import Collection, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
@@ -94,6 +95,23 @@ def complete(rendered: RenderedObject, release: Release, workload_kinds: Collect
     if at(metadata, "annotations", "helm.sh/resource-policy") == "keep":
         value = add_prune_protection(value)
     return replace(rendered, value=value)
+
+
+def _align(objects: Sequence[RenderedObject], others: Sequence[RenderedObject]) -> Sequence[RenderedObject]:
+    """Order another rendering like `objects`. Those without a namesake fill the gaps in their own order."""
+    if len(objects) != len(others):
+        return others
+    positions: dict[tuple[str, ...], list[int]] = defaultdict(list)
+    for position, other in enumerate(others):
+        positions[_identify(other)].append(position)
+    paired = [free.pop(0) if (free := positions[_identify(found)]) else None for found in objects]
+    unpaired = iter(sorted(position for free in positions.values() for position in free))
+    return [others[next(unpaired) if position is None else position] for position in paired]
+
+
+def _identify(rendered: RenderedObject) -> tuple[str, ...]:
+    paths = (("apiVersion",), ("kind",), ("metadata", "namespace"), ("metadata", "name"))
+    return tuple(text(at(rendered.value, *path)) for path in paths)
 
 
 def find_differences(first: Json, second: Json, steps: Steps = ()) -> Iterator[Steps]:

@@ -14,8 +14,9 @@ import hashlib
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial, reduce
 
-from gitops_rollout.api.json_values import at
+from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
@@ -23,13 +24,21 @@ from gitops_rollout.documents.load import Document, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.cached_parser import CachedParser, ParsedWithContent
 from gitops_rollout.source.classify.classification import classify_document
-from gitops_rollout.source.helm.archives import Budget
+from gitops_rollout.source.helm._origins.argocd import read_application
+from gitops_rollout.source.helm._origins.flux import read_helm_release
+from gitops_rollout.source.helm._origins.inputs import append_digest, merge_values, read_values_files
+from gitops_rollout.source.helm._origins.lookup import GROUPS, Lookup
+from gitops_rollout.source.helm._origins.post_rendering import post_render
+from gitops_rollout.source.helm._remote_charts import RemoteCharts
+from gitops_rollout.source.helm.archives import Budget, Chart
 from gitops_rollout.source.helm.chart_files import ChartFiles, read_chart_name
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.release import (
     NamedChart,
     NotRendered,
     Release,
+    RemoteChart,
+    _read_spec,
     list_named_paths,
     read_release,
 )
@@ -53,7 +62,11 @@ class LocatedRelease:
     inputs: tuple[str, ...]
     """The paths of all that it reads."""
     key: str
-    """Its cache key."""
+    """Its cache key, without the digests of its remote charts."""
+    remote_charts: tuple[RemoteChart, ...] = ()
+    """Its chart or dependencies that have to be fetched."""
+    origin: "Object | None" = None
+    """The HelmRelease or Application that states it."""
 
     @property
     def title(self) -> str:
@@ -78,27 +91,58 @@ class Releases:
         self._parser = parser
         self._helm = helm
         self._helm_version = [helm.version, helm.max_output_bytes] if helm else None
-        self._files = ChartFiles(parser.repository, commit, parser.cache)
+        self.remote = RemoteCharts(parser.chart_access, helm, parser.cache)
+        self._files = ChartFiles(parser.repository, commit, parser.cache, remote=self.remote)
+        self.replaced: list[SourceItem] = []
+        """The HelmReleases and Applications that are not passed on, even if their release is refused."""
         self.located: list[LocatedRelease] = []
         self._refusals: list[Problem] = []
         self._used_paths: set[str] = set()
         self._slow_charts: dict[str, str] = {}
         """The charts that have timed out in this read, each with the title of that release."""
 
-    def add_declared(self, parsed_files: Iterable[ParsedFile]) -> list[LocatedRelease]:
-        """Add the ChartReleases among the documents, and return those that can be rendered."""
+    def add_declared(
+        self, parsed_files: Iterable[ParsedFile], load_content: LoadContent | None = None
+    ) -> list[LocatedRelease]:
+        """Add the ChartReleases among the documents, and return those that can be rendered.
+
+        Nothing is fetched yet. Without `load_content`, the documents' contents must still be cached.
+        """
         known = len(self.located)
-        items = (item for parsed_file in parsed_files for item in parsed_file.items)
+        items = [item for parsed_file in parsed_files for item in parsed_file.items]
+        lookup = Lookup(self._parser, self._files, items, load_content or self._load_cached)
         for item in (item for item in items if item.kind == "ChartRelease"):
+            if at(item.value, "spec", "from"):
+                self.replaced += lookup.find_named_items(item)
             if item.category is not ItemCategory.RELEASE:  # refused already, as for its name
                 self._used_paths.update(list_named_paths(item.value, item.file))
                 continue
             try:
-                self._add(read_release(item), item.file, item.document)
+                self._add_document(item, lookup)
             except NotRendered as error:
                 self._used_paths.update(list_named_paths(item.value, item.file))
                 self._refusals.append(error.problem.within(item.file, item.document))
         return self.located[known:]
+
+    def _load_cached(self, item: SourceItem) -> bytes:
+        return self._parser.cache.get(f"body-{item.content_digest}") or b""
+
+    def _add_document(self, item: SourceItem, lookup: Lookup) -> None:
+        spec = _read_spec(item)
+        if spec.origin is None:
+            self._add(read_release(item), item.file, item.document)
+            return
+        lookup.read_paths.clear()
+        manifest = lookup.find_origin(item, spec.origin)
+        title = f"{spec.origin.kind} {spec.origin.name or item.name} in {lookup.read_paths[0]}"
+        try:
+            if spec.origin.kind == "HelmRelease":
+                release = read_helm_release(item, spec, spec.origin, manifest, lookup)
+            else:
+                release = read_application(item, spec, manifest, lookup)
+        except NotRendered as error:
+            raise NotRendered(error.problem.code, f"{title}: {error}", error.problem.path) from None
+        self._add(release, item.file, item.document, manifest, lookup.read_paths)
 
     def add_named(self, options: NamedChart, paths: Iterable[str]) -> None:
         """Add a release for each of the folders that is a chart."""
@@ -117,15 +161,40 @@ class Releases:
 
     def expand(self, parsed_files: list[ParsedFile], skip: Collection[str] = ()) -> list[ParsedFile]:
         """Drop the values files, and add each refusal and each release whose key is not in `skip`."""
-        if not self._used_paths and not self._refusals:
+        if not (self.located or self._used_paths or self._refusals or self.replaced):
             return parsed_files
         wanted = [located for located in self.located if located.key not in skip]
         releases = {id(located): self._parse(located) for located in sorted(wanted, key=self._count_timeouts)}
         return [
-            *(parsed_file for parsed_file in parsed_files if not self._is_values_file(parsed_file)),
+            *(
+                self._without_replaced(parsed_file)
+                for parsed_file in parsed_files
+                if not self._is_values_file(parsed_file)
+            ),
             *(ParsedFile(problem=problem) for problem in self._refusals),
             *(releases[id(located)] for located in wanted),
         ]
+
+    def _without_replaced(self, parsed_file: ParsedFile) -> ParsedFile:
+        if not self.replaced:
+            return parsed_file
+        kept = (
+            item
+            for item in parsed_file.items
+            if item.kind not in GROUPS or item.problems or item not in self.replaced
+        )
+        return replace(parsed_file, items=tuple(kept))
+
+    def read_chart(self, release: Release) -> Chart:
+        """Return a release's chart as helm gets it, with the versions to pin. Raises NotRendered."""
+        chart = self._files.collect(release.remote or release.chart, Budget())
+        if release.remote and release.tool.appends_digest:
+            chart = append_digest(chart, self.remote.read_digests(release.remote).manifest)
+        if defaults := [
+            self._parse_values(*file) for file in read_values_files(release.tool.defaults, chart)
+        ]:
+            chart = {**chart, "values.yaml": emit(reduce(merge_values, defaults)).encode()}
+        return chart
 
     def without_used(self, warnings: Iterable[Problem]) -> Iterator[Problem]:
         """Yield the warnings about skipped charts and files, except those that a release reads."""
@@ -154,26 +223,54 @@ class Releases:
         for located in self.located:
             if located.title == title:
                 rendered = self._render(located)
-                self._parser.store(located.key, located.file, rendered)
+                self._parser.store(self._resolve_key(located), located.file, rendered)
                 contents |= rendered[1]
         return contents
 
-    def _add(self, release: Release, file: str, document: int) -> None:
+    def _add(
+        self,
+        release: Release,
+        file: str,
+        document: int,
+        origin: Object | None = None,
+        read: Sequence[str] = (),
+    ) -> None:
         paths = (*release.values_files, *(path for _, path in release.file_values))
         values = [self._files.find_file(path) for path in paths]
-        chart = self._files.list_inputs(release.chart)
+        chart = {} if release.remote else self._files.list_inputs(release.chart)
+        remote = [release.remote] if release.remote else self._files._list_remote_dependencies(release.chart)
         identity = [
             [self._helm_version, release.name, release.namespace, document, release.spec.model_dump_json()],
             [release.annotations, chart, [entry.oid for entry in values]],
             [hashlib.sha256(raw).hexdigest() for _, raw in release.given_values],
+            repr((remote, release.tool, release.file_values)),
         ]
         key = f"release-{self._parser.cache_key}-{hashlib.sha256(json.dumps(identity).encode()).hexdigest()}"
-        inputs = dict.fromkeys((*chart, *paths, *(entry.path for entry in values)))
+        inputs = dict.fromkeys((*chart, *paths, *read, *(entry.path for entry in values)))
         self._used_paths.update(inputs)
-        self.located.append(LocatedRelease(release, file, document, (file, *inputs), key))
+        self.located.append(
+            LocatedRelease(release, file, document, (file, *inputs), key, tuple(remote), origin)
+        )
+
+    def _resolve_key(self, located: LocatedRelease) -> str:
+        """Return the complete cache key. It fetches the charts that are not cached. Raises NotRendered."""
+        digests = "".join(
+            digest for chart in located.remote_charts for digest in self.remote.read_digests(chart)
+        )
+        return f"{located.key}-{hashlib.sha256(digests.encode()).hexdigest()}" if digests else located.key
 
     def _parse(self, located: LocatedRelease) -> ParsedFile:
-        raw = self._parser.cache.get(located.key)
+        try:
+            key = self._resolve_key(located)
+        except NotRendered as error:
+            problem = error.problem
+            if problem.code == "HELM_REMOTE" and located.release.remote is None:
+                vendoring = (
+                    f"run `helm dependency build {located.release.chart or '.'}` and commit its charts folder"
+                )
+                problem = replace(problem, message=f"{problem.message}, or {vendoring}")
+            return ParsedFile(problem=_locate(problem, located))
+        raw = self._parser.cache.get(key)
         if raw is not None:
             return decode_parsed_files(raw, [located.file])[0]
         try:
@@ -185,7 +282,7 @@ class Releases:
                 self._parser.cache.put(f"slow-{located.key}", b"%d" % (self._count_timeouts(located) + 1))
             if error.is_transient:
                 return rendered[0]
-        return self._parser.store(located.key, located.file, rendered)
+        return self._parser.store(key, located.file, rendered)
 
     def _count_timeouts(self, located: LocatedRelease) -> int:
         return int(self._parser.cache.get(f"slow-{located.key}") or 0)
@@ -199,9 +296,12 @@ class Releases:
             message = f"it is rendered in a later pass, because its chart has just timed out for {slow}"
             raise NotRendered("HELM_FAILED", message, is_transient=True)
         texts = [(name, self._read_text(path)) for name, path in release.file_values]
-        given = ChartInput(self._files.collect(release.chart, Budget()), self._read_values(release), texts)
+        chart = self.read_chart(release)
+        given = ChartInput(chart, self._read_values(release, chart), texts)
         kinds = parser.options.kind_names
-        objects, warnings = Rendering(self._helm, release, parser.limits, kinds).render(given)
+        finish = partial(post_render, parser, release.tool)
+        objects, warnings = Rendering(self._helm, release, parser.limits, kinds, finish).render(given)
+        warnings += release.tool.warnings
         classified = [self._classify(found, located) for found in objects]
         contents: Mapping[str, bytes] = {item.content_digest: body for item, body in classified if body}
         items = [item for item, _ in classified]
@@ -212,24 +312,29 @@ class Releases:
             )
         return ParsedFile(tuple(items)), contents
 
-    def _read_values(self, release: Release) -> list[bytes]:
+    def _read_values(self, release: Release, chart: Chart) -> list[bytes]:
         """Return the values files, and then the inline values. Raises NotRendered."""
         files = [
             (path, self._files.repository.blob(self._files.find_file(path).oid))
             for path in release.values_files
         ]
-        files += release.given_values
+        files += [*release.given_values, *read_values_files(release.tool.values, chart)]
         for path, raw in files:
-            try:
-                documents = load(raw, self._parser.limits)
-            except Unreadable as error:
-                raise NotRendered(error.problem.code, f"{path}: {error.problem.message}") from None
-            # Helm 3 reads only the first document, and Helm 4 merges them all.
-            if len(documents) > 1 or not all(isinstance(document.value, dict) for document in documents):
-                raise NotRendered("HELM_VALUES", f"{path}: a values file must contain one mapping")
-            if documents and at(documents[0].value, "sops", "mac"):
-                raise NotRendered("HELM_VALUES", _ENCRYPTED_MESSAGE.format(path))
+            self._parse_values(path, raw)
         return [*(raw for _, raw in files), emit(release.spec.values).encode()]
+
+    def _parse_values(self, path: str, raw: bytes) -> Object:
+        try:
+            documents = load(raw, self._parser.limits)
+        except Unreadable as error:
+            raise NotRendered(error.problem.code, f"{path}: {error.problem.message}") from None
+        # Helm 3 reads only the first document, and Helm 4 merges them all.
+        if len(documents) > 1 or not all(isinstance(document.value, dict) for document in documents):
+            raise NotRendered("HELM_VALUES", f"{path}: a values file must contain one mapping")
+        values = mapping(documents[0].value) if documents else {}
+        if at(values, "sops", "mac"):
+            raise NotRendered("HELM_VALUES", _ENCRYPTED_MESSAGE.format(path))
+        return values
 
     def _read_text(self, path: str) -> bytes:
         """Return a file that becomes one value. Raises NotRendered."""

@@ -7,7 +7,7 @@ HELM_API_MISSING, HELM_SCHEMA_UNCHECKED, HELM_TEST_HOOK and NO_EFFECT.
 import json
 import re
 from base64 import b64encode
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -19,11 +19,18 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
+from gitops_rollout.source.helm._origins.variables import require_copied, restore_variables
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import warn_of_missing_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files
-from gitops_rollout.source.helm.objects import RenderedObject, complete, find_differences, parse_output
+from gitops_rollout.source.helm.objects import (
+    RenderedObject,
+    _align,
+    complete,
+    find_differences,
+    parse_output,
+)
 from gitops_rollout.source.helm.release import NotRendered, Release
 from gitops_rollout.source.helm.runner import ChartInput, HelmError, HelmRunner
 from gitops_rollout.source.helm.versions import decouple_from_version
@@ -43,6 +50,7 @@ class Rendering:
     release: Release
     limits: Limits
     workload_kinds: Collection[str]
+    post_render: Callable[[Sequence[RenderedObject]], Sequence[RenderedObject]] = list
 
     def render(self, given: ChartInput) -> tuple[list[RenderedObject], list[Problem]]:
         """Return the objects to publish, and warnings. Raises NotRendered."""
@@ -59,6 +67,9 @@ class Rendering:
         objects: Sequence[RenderedObject] = [found for found in everything if not found.hooks]
         for variant in probes.vary(given):
             _refuse_differences(objects, self._render_variant(variant))
+        variables = self.release.tool.variables
+        if variables:
+            require_copied(variables, given, objects, self._render_variant)
         warnings += self._check_lookups(given)
         listed = self.release.spec.api_versions
         warnings += warn_of_missing_apis(given, listed, objects, partial(self._render_with_apis, given))
@@ -69,6 +80,9 @@ class Rendering:
                 objects, self._render_variant(pinned), self.workload_kinds, {pin.name for pin in pins}
             )
             warnings += notes
+        objects = self.post_render(objects)
+        if variables is not None:
+            objects = [restore_variables(found, variables) for found in objects]
         if not objects:
             message = "the chart renders no object with these values"
             warnings.append(Problem(code="HELM_EMPTY", message=message))
@@ -151,7 +165,7 @@ def _refuse_differences(objects: Sequence[RenderedObject], again: Sequence[Rende
     else:
         fields = [
             first.describe(steps)
-            for first, second in zip(objects, again, strict=True)
+            for first, second in zip(objects, _align(objects, again), strict=True)
             for steps in find_differences(first.value, second.value)
         ]
     if fields:

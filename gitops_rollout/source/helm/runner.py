@@ -75,6 +75,10 @@ class HelmRunner:
         except OSError as error:
             message = f"{self.binary.name} cannot be run: {error.strerror}"
             raise NotRendered("HELM_FAILED", message, is_transient=True) from None
+        except ValueError:
+            raise NotRendered(
+                "HELM_VALUES", "a name or parameter holds a null character; remove it"
+            ) from None
         self._check_limits(finished)
         if finished.status:
             errors = finished.errors.decode("utf-8", "replace").replace(f"{root}/chart", release.chart)
@@ -103,6 +107,7 @@ def _list_options(release: Release) -> list[str]:
         f"--kube-version={spec.kube_version}",
         *(f"--api-versions={version}" for version in spec.api_versions),
         *(["--include-crds"] if spec.crds is Crds.PUBLISH else []),
+        *release.tool.arguments,
     ]
 
 

@@ -21,6 +21,7 @@ from gitops_rollout.documents.load import Document, Limits, iter_strings, load
 from gitops_rollout.ports import Entry, Trees
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.items import ItemCategory, SourceItem
+from gitops_rollout.source.kustomize._post_build import has_post_build, list_variable_files, post_build_error
 from gitops_rollout.source.kustomize.inputs import InputFile, InputFinder
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, dump_values
 from gitops_rollout.source.kustomize.parts import Part, split_root
@@ -206,7 +207,23 @@ class Kustomizations:
             inputs = self._finder.collect(parsed) if folder in part else self._finder.direct_inputs(parsed)
             files |= {path: file for path, file in inputs.files.items() if file.checked or path not in files}
             waiting += inputs.folders
-        return KustomizeFolder(root, self.entries[root].path, included, files)
+        return KustomizeFolder(
+            root,
+            self.entries[root].path,
+            included,
+            self._find_variable_files(root, included.values()) | files,
+        )
+
+    def _find_variable_files(self, root: str, included: Iterable[Kustomization]) -> dict[str, InputFile]:
+        files = {}
+        for parsed in filter(has_post_build, included):
+            if parsed.folder != root:
+                raise post_build_error(f"it has no effect in the base {parsed.folder}; move it here")
+            for path in list_variable_files(parsed):
+                if (file := self._finder._find_file(path, "")) is None:
+                    raise post_build_error(f"there is no file {path} in the repository")
+                files[path] = file
+        return files
 
     def _usable_base(self, folder: str) -> Kustomization:
         parsed = self._graph.parsed.get(folder)

@@ -37,6 +37,7 @@ _GENERATED = (
     "role-",
     "seal",
     "seq",
+    "variables",
 )
 """Prefixes of the names that gitops-rollout writes itself. A manifest copied from a cluster has them."""
 

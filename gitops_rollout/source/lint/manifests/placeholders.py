@@ -1,6 +1,6 @@
 """Find variables that Flux, envsubst or an Argo CD plugin would have filled in.
 
-The output is applied without substitution, so a placeholder reaches the cluster as text. `${NAME}` is also
+Unless its build states Flux's `postBuild`, a placeholder reaches the cluster as text. `${NAME}` is also
 shell syntax, and `$(NAME)` is Kubernetes' own, so the field decides:
 
 - In the `command` and `args` of a shell, only the syntax of Argo CD's plugins counts. Other multi-line text,
@@ -18,9 +18,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
-from gitops_rollout.api.json_values import Json, Object, at, sequence, text
+from gitops_rollout.api.json_values import Json, Object, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.load import iter_strings
+from gitops_rollout.semantics._flux_variables import is_exempt, list_open_variables
 from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
 
 _MODIFIER = r"(?:(?::?[-=+?]|:[0-9]|[/#%^,])[^{}]{0,80})?"
@@ -42,18 +43,18 @@ _SCRIPT_FLAG = re.compile(r"-[a-z]{0,4}c")
 """As the first argument, it shows that the image's entrypoint is a shell."""
 _OWN_SYNTAX = frozenset({"description", "expr", "query", "regex", "replacement", "script", "template"})
 """Fields whose reader has variables of its own."""
-_OPT_OUT = "kustomize.toolkit.fluxcd.io/substitute"
 _MAX_WARNINGS = 10
-_REMEDY = "Commit the value, or set it with a kustomize overlay or Helm values"
+_REMEDY = (
+    "For a variable of Flux, copy its postBuild into the kustomization's annotation "
+    "gitops-rollout.io/post-build. Otherwise set the value in an overlay, or refer to a Secret"
+)
 
 
 def find_placeholders(manifest: Object, raw: bytes) -> Iterator[Problem]:
     """Yield one warning for each distinct placeholder, at the first field that holds it."""
-    disabled = any(
-        at(manifest, "metadata", field, _OPT_OUT) == "disabled" for field in ("annotations", "labels")
-    )
+    is_intended = is_exempt(manifest) or list_open_variables(manifest)
     may_have_any = b"$" in raw or b"<" in raw or b"__" in raw
-    if disabled or manifest["kind"] == "CustomResourceDefinition" or not may_have_any:
+    if is_intended or manifest["kind"] == "CustomResourceDefinition" or not may_have_any:
         return
     paths: dict[str, Path] = {}
     # Dynamo's operator starts a container that has no command with `sh -c`.

@@ -150,7 +150,9 @@ _NO_PRUNING = Rule(
 )
 _REMOTE = Rule(_HOLDS, "the output's sync objects apply to their own cluster. Give them this field too")
 _VALUES = Rule(
-    _HOLDS, "the pipeline renders a chart only with its ChartRelease. Copy this there, and accept it"
+    _HOLDS,
+    "the pipeline renders a chart only with its ChartRelease. Name this object under `from` there, or copy "
+    "this field and accept it",
 )
 _GENERATED = Rule(_HOLDS, "the pipeline does not produce those files. Commit them to the source")
 _FILTER = Rule(_HOLDS, "the pipeline reads all files in `source.paths`. Move the others out, and remove it")
@@ -161,7 +163,7 @@ _SYNC_OPTIONS = "syncPolicy.syncOptions."
 
 FIELDS: Mapping[str, Mapping[str, Rule]] = {
     "Kustomization": {
-        **_rows(_CARRIED, "serviceAccountName decryption dependsOn"),
+        **_rows(_CARRIED, "serviceAccountName decryption dependsOn postBuild"),
         **_rows(_IRRELEVANT, "sourceRef path interval retryInterval timeout suspend deletionPolicy"),
         # Only dependants act on its health, and they hold the hand-over themselves.
         **_rows(_IRRELEVANT, "wait healthChecks healthCheckExprs"),
@@ -169,11 +171,6 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         **_rows(_PATCHES, "patches patchesStrategicMerge patchesJson6902"),
         "ignoreMissingComponents": _IRRELEVANT,
         "images": _IMAGES,
-        "postBuild": Rule(
-            _HOLDS,
-            "the pipeline substitutes no variables. Commit their values",
-            lambda value, scope: bool(value) and _mentions("${", scope),
-        ),
         "targetNamespace": _NAMESPACE,
         "ignore": _IGNORED,
         "force": _RECREATES,
@@ -196,7 +193,7 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         # These decide the objects' names, by which the release was found, or only steer Helm's own actions.
         **_rows(_IRRELEVANT, "chartRef releaseName targetNamespace storageNamespace"),
         **_rows(_IRRELEVANT, "install upgrade test rollback uninstall maxHistory persistentClient dependsOn"),
-        **_rows(_IRRELEVANT, "interval timeout suspend"),
+        **_rows(_IRRELEVANT, "interval timeout suspend waitStrategy healthCheckExprs postRenderStrategy"),
         **_rows(_VALUES, "values valuesFrom chart.spec.valuesFiles"),
         "chart.metadata": _IRRELEVANT,
         **_rows(
@@ -304,6 +301,21 @@ def classify_fields(manifest: Object, scope: Scope) -> list[SyncField]:
     return list(relevant.values())
 
 
+_RENDERED_FIELDS = (
+    "values",
+    "valuesFrom",
+    "chart.spec.valuesFiles",
+    "postRenderers",
+    "commonMetadata",
+    "source.helm",
+)
+"""The fields of a HelmRelease or Application that a ChartRelease reproduces with `from`."""
+
+
+def _list_unknown_fields(manifest: Object) -> list[str]:
+    return [field.path for field in classify_fields(manifest, Scope()) if field.rule is _UNKNOWN]
+
+
 def _look_up(table: Mapping[str, Rule], members: Object, prefix: str) -> Iterator[SyncField]:
     for name, value in members.items():
         path = f"{prefix}{name}"
@@ -317,7 +329,8 @@ def _normalize_application(spec: Object) -> Iterator[Object]:
     """Yield each source, and then the other fields with their defaults and with sync options as a mapping."""
     for source in map(mapping, sequence(spec.get("sources")) or [spec.get("source")]):
         # For a chart from a registry, the revision is its version.
-        yield {"source": {**source, "targetRevision": ""} if "chart" in source else source}
+        is_remote = "chart" in source or text(source.get("repoURL")).startswith("oci://")
+        yield {"source": {**source, "targetRevision": ""} if is_remote else source}
     policy = dict(mapping(spec.get("syncPolicy")))
     automated = policy.get("automated")
     policy["automated"] = {"enabled": False} if automated is None else {"prune": False, **mapping(automated)}

@@ -17,7 +17,6 @@ _OUTPUT_FOLDER = re.compile(
 )
 """A workload's folders are ROOT/NAMESPACE/WORKLOAD/capacity and traffic, and the root is never empty."""
 _FLUX_EDITS = (
-    "postBuild",
     "patches",
     "patchesStrategicMerge",
     "patchesJson6902",
@@ -105,8 +104,10 @@ def _flux_kustomization_fields(spec: Object) -> tuple[bool, list[str]]:
         return True, []
     if _OUTPUT_FOLDER.search(path):
         waits = ("dependsOn",) if path.endswith("traffic") else ()  # traffic must be able to leave at once
-        return True, _written(spec, (*_FLUX_EDITS, "force", *waits))
-    return False, [*_list_holding({"kind": "Kustomization", "spec": spec}), *_written(spec, ("decryption",))]
+        variables = ("postBuild",) if path.endswith(("capacity", "traffic")) else ()
+        return True, _written(spec, (*variables, *_FLUX_EDITS, "force", *waits))
+    holding = _list_holding({"kind": "Kustomization", "spec": spec})
+    return False, [*_written(spec, ("postBuild",)), *holding, *_written(spec, ("decryption",))]
 
 
 def _helm_release_fields(spec: Object) -> list[str]:
