@@ -1,13 +1,16 @@
 """Review a hand-over from the sync objects that a repository declares, for `init` and `validate`."""
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.diff.locations import Location
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.workloads import Side
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncReview, Transfer, key_of_workload
-from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source._sync_overlays import find_overlays, list_reproduced, title_of
+from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.sync_folders import SyncFolders
 
@@ -19,23 +22,47 @@ def review_repository(folders: SyncFolders, pipeline: Pipeline, source: Source) 
     owners = [
         (start, syncer)
         for start, syncer in folders.entry_points
-        if syncer in appliers or is_within(start, paths)
+        if syncer in appliers or is_within(start, paths) or find_overlays(syncer, source.overlays)
     ]
-    if not owners:
+    owners = [(start, owner) for start, owner in owners if not _has_better_namesake(owner, folders, source)]
+    transfers = [
+        Transfer(syncer, origin.objects)
+        for syncer in folders.objects
+        if syncer["kind"] == "Application" and (origin := source.find_rendered_origin(key_of(syncer)))
+    ]
+    if not owners and not transfers:
         return SyncReview(pipeline, source, (), ())
     files = {key_of_workload(spec): spec.file for spec in source.specs.values()}
     if source.publishes_passthrough:
         files |= {key: source.passthrough.file(key) for key in source.passthrough}
-    transfers = []
     for start, owner in owners:
-        inputs = dict.fromkeys(folders.list_inputs(start))
+        overlays = find_overlays(owner, source.overlays)
+        # An overlay's releases lie beside it.
+        inputs = dict.fromkeys((*folders.list_inputs(start), *map(parent_folder, overlays)))
         objects = frozenset(key for key, file in files.items() if file in inputs or is_within(file, inputs))
         is_taken_whole = is_within(f"{start}/", paths) or all(
             is_within(f"{entry}/", paths) for entry in folders.list_entries(start) or [start]
         )
+        is_taken_whole |= any(start in folders.list_entries(overlay) for overlay in overlays)
         if objects:
             transfers.append(Transfer(owner, objects, is_shared=not is_taken_whole))
     return SyncReview(pipeline, source, folders.objects, transfers)
+
+
+def _has_better_namesake(owner: Object, folders: SyncFolders, source: Source) -> bool:
+    """Several clusters may have a sync object of one name, and an overlay stands for one of them."""
+
+    def measure_fit(syncer: Object) -> tuple[bool, int]:
+        included = {
+            path
+            for overlay in find_overlays(syncer, source.overlays)
+            for path in folders.list_entries(overlay)
+        }
+        has_folder = any(start in included and other is syncer for start, other in folders.entry_points)
+        return has_folder, len(set(list_reproduced(syncer, source.overlays)))
+
+    namesakes = (other for other in folders.objects if title_of(other) == title_of(owner))
+    return any(measure_fit(other) > measure_fit(owner) for other in namesakes)
 
 
 def warn_of_holds(reader: SideReader, location: Location, side: Side) -> list[Problem]:

@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterator, Sequence
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.onboarding.proposal._servers import find_server, mentions_engine
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import LeftOut
 from gitops_rollout.onboarding.survey import WORKLOAD_CATEGORIES, Survey
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source._servers import find_server, mentions_engine
 from gitops_rollout.source.file_discovery import SourceFile, is_manifest, is_within
 from gitops_rollout.source.workload_mentions import declares_workload, mentions_workload
 

@@ -3,22 +3,24 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
+from os.path import expanduser
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding._extension import add_folders, allow_repositories
 from gitops_rollout.onboarding._live_metrics import ask_prometheus
 from gitops_rollout.onboarding._remote_charts import find_remote_servers
+from gitops_rollout.onboarding._synced.deployed import Deployed
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
 from gitops_rollout.onboarding.left_out import PASSES_THROUGH, find_other_servers, find_unread_workloads
 from gitops_rollout.onboarding.policies import Placement, choose_policies, place_policies, read_as_workloads
 from gitops_rollout.onboarding.proposal import canary, layout
-from gitops_rollout.onboarding.proposal._servers import list_servers
 from gitops_rollout.onboarding.proposal.capacity import fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
 from gitops_rollout.onboarding.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
@@ -32,7 +34,9 @@ from gitops_rollout.onboarding.proposal.settings import (
 )
 from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
+from gitops_rollout.source._servers import list_servers
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import Source
@@ -49,7 +53,7 @@ def propose(request: Request, files: SourceFiles | None, read_cluster: ReadClust
 
 def parse_pipeline(fields: Object) -> Pipeline:
     """Validate the settings of one pipeline, apart from the others. Raises BadSettings."""
-    return read_settings({"pipelines": [{**fields, "after": []}]}).pipelines[0]
+    return read_settings({"pipelines": [{**fields, "after": []}]}, expanduser).pipelines[0]
 
 
 def _explain_declined(pipeline: Pipeline, best: canary.Canary, objections: Sequence[str]) -> str:
@@ -78,23 +82,34 @@ class _Planner:
     """The workloads of all pipelines, whose new routes may meet on one Gateway."""
     keeps_default_layout: bool = False
     """Whether the settings stay one pipeline that reads `specs`, so that scripts need no further step."""
+    repositories: list[ChartRepository] = field(default_factory=list)
+    """The chart repositories that the new releases need."""
+    syncers: Sequence[Object] = ()
+    """The sync objects as their parents apply them."""
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
-        environments = (self._find_environments(self.files) if self.files else []) or [fallback]
+        found_environments = self._find_environments(self.files) if self.files else []
+        environments = found_environments or [fallback]
         self.workloads_of_all = frozenset(key for found in environments for key in found.workloads)
         assigned = assign_clusters(environments, self.request.clusters)
         facts: dict[ClusterSettings | None, ClusterFacts] = {None: ClusterFacts()}
         pipelines: list[Json] = []
-        for environment in environments:
-            chosen = self._chosen_fields(
-                environment, assigned.get(environment.name), is_alone=len(environments) == 1
-            )
-            cluster = parse_pipeline(chosen).cluster
-            if cluster is not None and cluster not in facts:
+        if self.request.extends:
+            drafts = add_folders(self.request, found_environments, self.notes)
+        else:
+            drafts = [
+                self._draft_pipeline(found, assigned.get(found.name), is_alone=len(environments) == 1)
+                for found in environments
+            ]
+        for draft in drafts:
+            cluster = parse_pipeline(draft).cluster
+            if cluster is not None and cluster.context:
                 facts[cluster] = self.read_cluster(cluster)
-            fields = complete_pipeline(chosen, environment, facts[cluster], self.notes)
-            pipelines.append(self._add_policies(fields, facts[cluster], is_alone=len(environments) == 1))
+            fields = allow_repositories(draft, self.repositories)
+            pipelines.append(
+                self._add_policies(fields, facts.get(cluster, facts[None]), is_alone=len(drafts) == 1)
+            )
         for cluster_facts in facts.values():
             self.notes.found += describe_unmanaged(cluster_facts, self.managed, self.model_routes)
         routes = [
@@ -107,7 +122,10 @@ class _Planner:
             if not any(at(route.fields, "gateway", "component") == name for route in routes):
                 self.notes.found.append(f"No route leads to {name}, so --frontend {name} has no effect.")
         self._explain_spare_gpus()
-        settings: Object = {"interval": "30s", "pipelines": pipelines}
+        settings: Object = {
+            **(self.request.settings if self.request.extends else {"interval": "30s"}),
+            "pipelines": pipelines,
+        }
         read_settings(settings)
         found, assumed, to_do = (
             tuple(dict.fromkeys(lines)) for lines in (self.notes.found, self.notes.assumed, self.notes.to_do)
@@ -141,6 +159,15 @@ class _Planner:
                 "of workloads with GPUs."
             )
 
+    def _draft_pipeline(
+        self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
+    ) -> Object:
+        chosen = self._chosen_fields(environment, cluster, is_alone=is_alone)
+        parsed = parse_pipeline(chosen).cluster
+        return complete_pipeline(
+            chosen, environment, self.read_cluster(parsed) if parsed else ClusterFacts(), self.notes
+        )
+
     def _chosen_fields(
         self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
     ) -> Object:
@@ -173,18 +200,26 @@ class _Planner:
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
             survey = usual if any(unit.may_hold_workloads for unit in usual.units) else survey
-        releases = ReleaseProposer(survey, self.request, self.notes, self.left_out)
+        deployed = Deployed(survey, sync_folders, self.request, self.notes)
+        releases = ReleaseProposer(
+            survey, self.request, self.notes, self.left_out, may_guess=deployed.may_guess
+        )
         if self.request.proposes_policies:
             survey = releases.extend_survey()
-        self.files = survey.files
-        is_scripted = self.request.names_output and not self.request.paths and survey.scope == DEFAULT_PATHS
-        self.keeps_default_layout = is_scripted and not layout.share_workloads(survey.units)
+        units, scope = deployed.choose_units(survey)
+        is_scripted = self.request.names_output and not self.request.paths and scope == DEFAULT_PATHS
+        self.keeps_default_layout = is_scripted and not layout.share_workloads(units)
         if self.keeps_default_layout:
-            plan = layout.Layout([layout.single_environment(survey.units, survey.scope)])
+            plan = layout.Layout([layout.single_environment(units, scope)])
         else:
-            plan = layout.plan_layout(survey.units, survey.scope)
-        self._explain_taken(survey, plan, releases.evidence)
-        self._explain_left_out(survey, plan)
+            plan = layout.plan_layout(units, scope)
+        self.files = survey.files.with_files(
+            deployed.finish([path for found in plan.environments for path in found.paths])
+        )
+        self.repositories = deployed.takeover.releases.repositories
+        self.syncers = deployed.list_syncers()
+        self._explain_taken(units, plan, releases.evidence)
+        self._explain_left_out(survey, units, plan, deployed)
         if not any(environment.evidence for environment in plan.environments):
             folder = (survey.scope or DEFAULT_PATHS)[0] or "."
             absent = f"No model server. Put yours into {folder}/."
@@ -227,7 +262,9 @@ class _Planner:
                     "namespace, and ControllerRevisions and routes beside the workloads."
                 )
 
-    def _explain_taken(self, survey: Survey, plan: layout.Layout, releases: Mapping[str, str]) -> None:
+    def _explain_taken(
+        self, units: Sequence[layout.Unit], plan: layout.Layout, releases: Mapping[str, str]
+    ) -> None:
         read: dict[str, None] = {}
         for environment in plan.environments:
             paths = dict.fromkeys(environment.paths)
@@ -240,17 +277,18 @@ class _Planner:
             ]
             read |= paths
         self.notes.assumed += plan.doubts
-        unread = [
-            unit.folder for unit in survey.units if unit.folder and not is_within(f"{unit.folder}/", read)
-        ]
+        unread = [unit.folder for unit in units if unit.folder and not is_within(f"{unit.folder}/", read)]
         if plan.environments and unread:
             self.notes.assumed.append(
                 f"Not part of any pipeline: {first_few(unread)}. To choose the folders, use --path."
             )
 
-    def _explain_left_out(self, survey: Survey, plan: layout.Layout) -> None:
-        explained = {workload.path for workload in self.left_out}
-        for unit in survey.units:
+    def _explain_left_out(
+        self, survey: Survey, units: Sequence[layout.Unit], plan: layout.Layout, deployed: Deployed
+    ) -> None:
+        self.left_out += deployed.list_left_out(survey, units)
+        explained = {workload.path for workload in self.left_out} | deployed.takeover.judged
+        for unit in units:
             if reason := plan.skipped.get(unit.folder):
                 self.left_out += [LeftOut(unit.folder or ".", reason, key) for key in sorted(unit.workloads)]
                 if not unit.workloads or unit.has_unreadable_spec:
@@ -264,7 +302,8 @@ class _Planner:
         self.left_out += find_unread_workloads(survey, pipelines, explained)
         read = [path for environment in plan.environments for path in environment.paths]
         read = read or [*(self.request.paths or DEFAULT_PATHS)]
-        self.left_out += [*find_other_servers(survey, read), *find_remote_servers(survey)]
+        others = [*find_other_servers(survey, read), *find_remote_servers(survey, deployed.explain)]
+        self.left_out += [server for server in others if not deployed.has_judged(server)]
 
     def _name_servers(self, files: SourceFiles, pipeline: Pipeline) -> tuple[Source, list[WorkloadKey]]:
         """Read the source with its model servers as workloads. Also return those that lack a policy."""
@@ -297,7 +336,8 @@ class _Planner:
         if files is None or not all(map(files.has_files, pipeline.source.paths)):
             return fields
         source, servers = self._name_servers(files, pipeline)
-        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, cluster.objects)
+        live = {key_of(value): value for value in (*self.syncers, *cluster.objects)}
+        sync_folders = SyncFolders(files.tree, files.commit, pipeline.source.url, list(live.values()))
         self._explain_hand_over(review_repository(sync_folders, pipeline, source), cluster)
         if foreign := sorted(
             {problem.file for problem in source.problems if problem.code == "NOT_AN_OBJECT"}

@@ -28,6 +28,7 @@ from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.source.parsed_source import Source
 
 POLICY_FOLDER = "rollout-policies"
+OVERLAY_FOLDER = "rollout-overlays"
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,16 +63,25 @@ def place_policies(
     """Put a policy beside a plain spec. For a kustomize build use a new folder, so that no file changes."""
     discovered = Survey(files, pipeline, pipeline.source.paths).discovered
     plain = {file.path for file in discovered.files}
-    unbuilt = [path for path in pipeline.source.paths if path not in discovered.kustomizations]
+    overlays = [path for path in pipeline.source.paths if contains(OVERLAY_FOLDER, path)]
+    unbuilt = [path for path in pipeline.source.paths if path not in (*discovered.kustomizations, *overlays)]
+    overlay_of = {
+        file: overlay
+        for overlay in overlays
+        for build in replace(files.reader(pipeline), paths=(overlay,)).list_builds(files.commit)
+        for file in build.inputs
+    }
     folder = (
         posixpath.join(unbuilt[0], POLICY_FOLDER)
         if unbuilt
         else posixpath.join(POLICY_FOLDER, pipeline.label).rstrip("/")
     )
+    if unbuilt and contains(POLICY_FOLDER, unbuilt[0]):  # an earlier run has added it
+        folder = unbuilt[0]
     paths = {}
     service_paths = {}
     for key, file in spec_files.items():
-        parent = posixpath.dirname(file) if file in plain else folder
+        parent = posixpath.dirname(file) if file in plain else overlay_of.get(file, folder)
         paths[key] = files.free_path(parent, f"{key.name}-rollout")
         service_paths[key] = files.free_path(parent, f"{key.name}-service")
         files = files.with_files({paths[key]: "", service_paths[key]: ""})

@@ -11,10 +11,10 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal import charts, layout
-from gitops_rollout.onboarding.proposal._servers import list_servers
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey, seems_workload
+from gitops_rollout.source._servers import list_servers
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.helm.chart_files import read_chart_name
 
@@ -45,10 +45,13 @@ class ReleaseProposer:
     left_out: list[LeftOut] = field(default_factory=list)
     evidence: dict[str, str] = field(default_factory=dict)
     """The reason for each new file, by its path."""
+    may_guess: Callable[[str], bool] = lambda _: True
+    """Whether a chart may get a release that no sync object states."""
 
     def extend_survey(self) -> Survey:
         """Return the survey with the proposed releases among its files."""
-        survey, unreleased = self.survey, self.survey.unreleased_charts
+        survey = self.survey
+        unreleased = list(filter(self.may_guess, survey.unreleased_charts))
         holders = [*unreleased, *(unit.folder for unit in survey.units if unit.workloads)]
         best_rank = min(map(layout.sample_rank, holders), default=0)
         releases: list[_Release] = []

@@ -16,16 +16,14 @@ from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.onboarding.overlay import OverlayTree
-from gitops_rollout.onboarding.proposal._servers import find_server, mentions_engine, starts_engine
 from gitops_rollout.onboarding.proposal.layout import (
     Unit,
-    can_separate,
     environment_of,
-    has_other_applications,
 )
 from gitops_rollout.onboarding.proposal.relations import Contents
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE
 from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.source._servers import find_server, mentions_engine, starts_engine
 from gitops_rollout.source.cached_parser import ContentLoader
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files, is_within
 from gitops_rollout.source.helm.release import list_named_paths
@@ -103,7 +101,6 @@ class Survey:
         units = [self._read_unit(folder, parsed) for folder, parsed in sorted(self._parsed.items())]
         if self.sync_folders is not None:
             units += self._read_synced_folders(self.sync_folders)
-            units = [part for unit in units for part in self._separate(unit, self.sync_folders)]
         # An overlay that cannot be built, for an environment beside those with workloads, has some too.
         parents = {posixpath.dirname(unit.folder) for unit in units if unit.workloads}
         return [
@@ -135,6 +132,24 @@ class Survey:
                 if "/crds/" not in entry.path
             )
         ]
+
+    @property
+    def root_folders(self) -> list[str]:
+        """The folders that are read on their own, without building any."""
+        selection = self._kustomizations.selection
+        return sorted({*selection.roots, *(posixpath.dirname(file.path) for file in self.discovered.files)})
+
+    def read_whole(self, namespace: str) -> Unit:
+        """Read the only folder in scope with all below it. `namespace` is for manifests that name none."""
+        return self._read_unit(
+            self.scope[0], [file for files in self._parsed.values() for file in files], namespace
+        )
+
+    def locate_releases(self) -> Releases:
+        """Return the declared releases. No chart is fetched yet."""
+        releases = Releases(self._reader.parser, self._reader.helm, self.files.commit)
+        releases.add_declared([file for files in self._parsed.values() for file in files], self._load_content)
+        return releases
 
     def find_unbuilt(self, file: str) -> str | None:
         """Return a kustomization that cannot be built and that leads to a file, if there is one."""
@@ -218,29 +233,21 @@ class Survey:
                 known.update(unit.folder for unit in units)
                 yield from units
 
-    def _separate(self, unit: Unit, sync: SyncFolders) -> list[Unit]:
-        """Replace a synced kustomization with its folders, if its other applications can then stay behind."""
-        if self.scope or not sync.find_appliers(unit.folder) or not has_other_applications(unit):
-            return [unit]
-        folders = sync.list_included(unit.folder)
-        others = (root for root in self._kustomizations.selection.roots if root != unit.folder)
-        shared = {path for root in others for path in sync.list_inputs(root)}
-        parts = [part for folder in folders if folder not in shared for part in self._read_alone(folder)]
-        parts = [inner for part in parts for inner in self._separate(part, sync)]
-        return parts if can_separate(unit, parts) else [unit]
-
     def _read_alone(self, folder: str) -> list[Unit]:
         return replace(self, scope=(folder,)).units
 
-    def _read_unit(self, folder: str, declared: list[ParsedFile]) -> Unit:
-        parsed_files, load_content, charts = declared, self._load_content, list(_list_release_paths(declared))
-        if charts:
+    def _read_unit(self, folder: str, declared: list[ParsedFile], namespace: str = "") -> Unit:
+        parsed_files = declared
+        load_content = self._load_content
+        release_files = {item.file for file in declared for item in file.items if item.kind == "ChartRelease"}
+        if release_files:
             releases = Releases(self._reader.parser, self._reader.helm, self.files.commit)
-            releases.add_declared(declared)
+            releases.add_declared(declared, load_content)
             parsed_files, load_content = releases.expand(declared), releases.extend_loader(load_content)
         items = [item for parsed_file in parsed_files for item in parsed_file.items]
-        namespace = ""
-        if self.sync_folders is not None and any(item.namespace == NO_NAMESPACE for item in items):
+        if all(item.namespace != NO_NAMESPACE for item in items):
+            namespace = ""
+        elif self.sync_folders is not None:
             namespace = self.sync_folders.find_namespace(folder)
         if namespace:
             items = [
@@ -256,15 +263,10 @@ class Survey:
         tree, commit = self.files.tree, self.files.commit
         suspects = [problem for problem in failures if seems_workload(tree.read(commit, problem.file) or b"")]
         # The content of a failed build is unknown, so look for workloads in its inputs.
-        inputs = (
-            self._kustomizations.included_by(folder)
-            if folder in self._unbuilt
-            else charts
-            if failures
-            else ()
-        )
-        is_broken = not workloads and any(
-            declares_workload(content) for path in inputs for _, content in self.read_files(path)
+        inputs = self._kustomizations.included_by(folder) if folder in self._unbuilt else ()
+        is_broken = not workloads and (
+            any(problem.file in release_files for problem in failures)
+            or any(declares_workload(content) for path in inputs for _, content in self.read_files(path))
         )
         problems = [*(problem for item in workloads for problem in item.problems), *suspects, *failures]
         return Unit(
@@ -278,6 +280,7 @@ class Survey:
             frozenset({item.file for item in workloads} | {problem.file for problem in suspects}),
             namespace,
             {self._object_key(item): item.file for item in items if item.category is ItemCategory.OTHER},
+            has_release=bool(release_files),
         )
 
     def _take_servers(

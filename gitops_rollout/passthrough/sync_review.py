@@ -20,6 +20,7 @@ from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.semantics._flux_variables import has_expressions
+from gitops_rollout.source._sync_overlays import list_reproduced
 from gitops_rollout.source.lint.manifests.sync_fields import (
     _RENDERED_FIELDS,
     Scope,
@@ -81,11 +82,12 @@ class SyncReview:
         owner = transfer.owner
         manifests = [self._manifests[key] for key in sorted(transfer.objects & self._manifests.keys())]
         scope = Scope(manifests, self.pipeline.source, transfer.is_shared)
+        reproduced = set(list_reproduced(owner, self.source.overlays))
         holds = [
             SyncHold(key_of(value), field.path, field.rule.remedy)
             for value in filter(None, (owner, find_repository(owner, self.tool_objects)))
             for field in classify_fields(value, scope)
-            if field.rule.treatment is Treatment.HOLDS
+            if field.rule.treatment is Treatment.HOLDS and field.path not in reproduced
         ]
         holds = self._review_rendered(owner, holds)
         holds += self._check_variables(transfer)

@@ -339,6 +339,8 @@ class Source:
     """The digests of the archive and the OCI manifest of each remote chart, by its URL and version."""
     rendered_origins: Mapping[ObjectKey, RenderedOrigin] = field(default_factory=dict)
     """The key of an Application has no namespace if only its parent sets one."""
+    overlays: Mapping[str, Object] = field(default_factory=dict)
+    """The root kustomizations, by folder."""
 
     def without_irrelevant_warnings(self) -> "Source":
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""

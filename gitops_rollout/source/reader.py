@@ -240,6 +240,7 @@ class SourceReader:
             followed_renames={key: found for build in builds for key, found in build.names.followed.items()},
             find_unlisted_objects=partial(find_unlisted_objects, self.parser, kustomizations),
             charts={key: charts[item.built_by] for key, item in specs.items() if item.built_by in charts},
+            overlays={root.path: root.kustomizations[root.file].value for root in roots},
             chart_digests=releases.remote.used,
             rendered_origins=_list_origins(releases, items),
             withheld_secrets=frozenset(

@@ -3,6 +3,7 @@
 import posixpath
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -11,6 +12,7 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.source._application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.kustomize.roots import find_reachable
 from gitops_rollout.source.lint.manifests.sync_objects import (
@@ -40,7 +42,7 @@ def list_synced_folders(syncer: Object, objects: Sequence[Object], url: str) -> 
         folder = _normalize(text(path))
         is_comparable = text(own_url).startswith(_REMOTE_SCHEMES) and url.startswith(_REMOTE_SCHEMES)
         # Every repository has a root, so that path is no evidence.
-        is_ours = same_repository(text(own_url), url) if is_comparable else bool(folder)
+        is_ours = (url and same_repository(text(own_url), url)) or (folder and not is_comparable)
         if is_ours and not folder.startswith(".."):
             yield folder
 
@@ -60,10 +62,21 @@ class SyncFolders:
         """All objects of Flux and Argo CD."""
         live = list(filter(is_sync_tool_object, self.live))
         names = {(text(value["kind"]), text(at(value, "metadata", "name"))) for value in live}
-        declared = self._read_declared()
+        declared = [value for _, value in self.declared]
+        for _, value in self.declared:
+            if value["kind"] == "ApplicationSet":
+                with suppress(NotGenerated):
+                    declared += filter(
+                        is_sync_tool_object, generate_applications(value, self.tree, self.commit, self.url)
+                    )
         return live + [
             value for value in declared if (value["kind"], at(value, "metadata", "name")) not in names
         ]
+
+    @cached_property
+    def declared(self) -> list[tuple[str, Object]]:
+        """The repository's objects as they are written, each with its file."""
+        return list(self._read_declared())
 
     @cached_property
     def entry_points(self) -> list[tuple[str, Object]]:
@@ -138,12 +151,13 @@ class SyncFolders:
             or (is_manifest(entry) and _TOOL_VERSION.search(content))
         ]
 
-    def _read_declared(self) -> Iterator[Object]:
+    def _read_declared(self) -> Iterator[tuple[str, Object]]:
         for entry, content in self._files:
             for document in filter(_TOOL_VERSION.search, _SEPARATOR.split(content)):
                 value = mapping(load_single_or_none(document, Limits()))
                 if is_sync_tool_object(value):
-                    yield with_at(value, ("metadata", "namespace"), self._namespace_of(value, entry.path))
+                    namespace = self._namespace_of(value, entry.path)
+                    yield entry.path, with_at(value, ("metadata", "namespace"), namespace)
 
     def _namespace_of(self, value: Object, path: str) -> str:
         """Return the object's own namespace, that of the nearest kustomization, or its tool's usual one."""

@@ -5,8 +5,8 @@ import shlex
 
 import pytest
 
-from gitops_rollout.onboarding.proposal._servers import find_server
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source._servers import find_server
 from gitops_rollout.source.parsed_source import ObjectKey
 from tests.cli.shell import run
 
@@ -119,41 +119,28 @@ metadata: {name: chat}
 spec: {source: {repoURL: "https://charts.test/$(id)", chart: vllm-stack, targetRevision: ">=0.1"}}
 """
 KUSTOMIZE = "helmCharts: [{name: ollama, repo: 'https://charts.test', version: 1.0.0}]\n"
-UNTAR = "--untar --untardir=charts --"
+FETCH = ["gitops-rollout init --fetch-charts"]
 
 
 @pytest.mark.usefixtures("tools")
 @pytest.mark.parametrize(
-    ("file", "content", "commands"),
+    ("file", "content", "reason", "commands"),
     [
-        (
-            "chat.yaml",
-            FLUX % "ollama/ollama",
-            [
-                f"helm pull --version=4.2.0 {UNTAR} oci://registry.test/charts/app-template",
-                "helm get values --namespace=ai --output=yaml -- ml-chat > charts/ml-chat-values.yaml",
-            ],
-        ),
-        (
-            "chat.yaml",
-            ARGO_CD,
-            [f"helm pull '--repo=https://charts.test/$(id)' '--version=>=0.1' {UNTAR} vllm-stack"],
-        ),
-        (
-            "kustomization.yaml",
-            KUSTOMIZE,
-            [f"helm pull --repo=https://charts.test --version=1.0.0 {UNTAR} ollama"],
-        ),
+        ("chat.yaml", FLUX % "ollama/ollama", "needs oci://registry.test/charts", FETCH),
+        ("chat.yaml", ARGO_CD, "address cannot be used", []),
+        ("chat.yaml", ARGO_CD.replace("/$(id)", ""), "not an exact version", []),
+        ("kustomization.yaml", KUSTOMIZE, "entry of helmCharts", []),
     ],
-    ids=["flux", "argo-cd", "kustomize"],
+    ids=["flux", "bad-url", "range", "kustomize"],
 )
-def test_remote_chart_gets_the_commands_that_vendor_it(user, file, content, commands):
+def test_remote_chart_gets_the_command_that_fetches_it_or_a_reason(user, file, content, reason, commands):
     user.has({f"apps/chat/{file}": content, "apps/web/web.yaml": FLUX % "nginx"})
     (server,) = user.init("--dry-run")["leftOut"]
-    assert (server["path"], server["commands"]) == (f"apps/chat/{file}", commands)
+    assert (server["path"], server.get("commands", [])) == (f"apps/chat/{file}", commands)
+    assert reason in server["reason"]
     result = run("init")
     assert result.code == 2
-    assert [line.strip() for line in result.out.splitlines()[-len(commands) :]] == commands
+    assert [line.strip() for line in result.out.splitlines() if line.startswith("  gitops-")] == commands
 
 
 def test_only_the_engine_gets_a_policy_and_a_second_run_revises_it(user):

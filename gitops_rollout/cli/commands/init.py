@@ -9,8 +9,9 @@ from typing import Any
 
 import typer
 
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, mapping, sequence
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
@@ -46,7 +47,7 @@ from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 from gitops_rollout.onboarding.proposal.summary import _describe_left_out, summarize
-from gitops_rollout.onboarding.repository import OpenedSource, locate_checkout, open_specs
+from gitops_rollout.onboarding.repository import Checkout, OpenedSource, locate_checkout, open_specs
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.settings_file import (
     DEFAULT_SETTINGS_FILE,
@@ -59,7 +60,7 @@ _REMOTE_TIMEOUT = 20
 _SETTINGS_ONLY_TIMEOUT = 8
 """Seconds to wait for the source if only the settings are written, which can do without it."""
 _MAX_LISTED_FILES = 8
-_NOT_REMEMBERED = frozenset({"config", "form", "commit", "dry_run"})
+_NOT_REMEMBERED = frozenset({"config", "form", "commit", "dry_run", "fetch_charts"})
 _MAY_BE_FALSE = frozenset({"policy", "spare_gpus", "accept_downtime"})
 _DEPLOY_OPTIONS = frozenset({"deploy", "image", "sync"})
 """The parameters that also apply to settings which `init` did not write."""
@@ -101,6 +102,7 @@ def init(
     deploy: options.Deploy = None,
     image: options.Image = None,
     sync: options.Sync = None,
+    fetch_charts: options._FetchCharts = False,
 ) -> None:
     """Write settings and propose a canary policy.
 
@@ -108,8 +110,8 @@ def init(
     cluster is read only if you name one. It never pushes. If you name OUTPUT, it
     prints the policies, and writes them only with --commit, --deploy or a policy option.
 
-    --deploy also writes a folder for `kubectl apply -k`. Run init again with more options to revise the
-    files that it wrote. It keeps those that were edited.
+    --deploy also writes a folder for `kubectl apply -k`. Run init again to add what is missing, or with more
+    options to revise the files that it wrote. It keeps those that were edited.
 
     Examples:
       gitops-rollout init --commit
@@ -121,23 +123,32 @@ def init(
     url = None if source is None else absolute_repository_url(source)
     checkout = locate_checkout(url, Path.cwd())
     earlier = load_run(checkout, config)
+    if checkout and source is None and config.is_file() and earlier.combine(given) == earlier.options:
+        _add_missing(
+            checkout, config, earlier, form, fetch_charts=fetch_charts, commit=commit, dry_run=dry_run
+        )
+        return
     revises = _is_revision(earlier, given)
     if revises and (combined := earlier.combine(given)) != given:
-        init(**combined, config=config, form=form, commit=commit, dry_run=dry_run)
+        init(**combined, config=config, form=form, commit=commit, dry_run=dry_run, fetch_charts=fetch_charts)
         return
     has_folder = revises and deploy == earlier.options.get("deploy")
     target = parse_target(deploy, image, options.parse_sync(sync), applies=apply, revises=has_folder)
     if target is not None and os.path.lexists(config) and not revises:
-        _deploy_existing(target, config, form, given, commit=commit, dry_run=dry_run)
+        _deploy_existing(
+            target,
+            config,
+            form,
+            given | {"fetch_charts": True} if fetch_charts else given,
+            commit=commit,
+            dry_run=dry_run,
+        )
         return
     if os.path.lexists(config) and not dry_run and not revises:
         raise BadSettings(f"{config} already exists; edit it, choose another path, or add --dry-run")
     earlier = earlier if revises else EarlierRun()
-    if (url := checkout.url if checkout else url) is None:
-        raise BadSettings("this is not a Git checkout; run init in one, or name SOURCE and OUTPUT")
+    url = _choose_url(url, checkout, needs_https=bool(target and (password_file or github_app)))
     credentials = options.parse_credentials(password_file, github_app, key_file)
-    if target is not None and credentials is not None and source is None:
-        url = over_https(url)
     authority: Object = {"caFile": options.absolute(ca_file)} if ca_file else {}
     optional: Object = {
         "kthena": _text(parse_kthena_option(kthena)),
@@ -165,6 +176,7 @@ def init(
         output is None
         or spare_gpus is not None
         or accept_downtime
+        or fetch_charts
         or earlier.digests.keys() - {config}
         or any((policy, commit, automatic, approve_once, frontend, target, gateway_choice != GatewayChoice()))
     )
@@ -183,6 +195,8 @@ def init(
         frontends=tuple(frontend or ()),
         spare_gpus=spare_gpus,
         accepts_downtime=bool(accept_downtime),
+        fetches_charts=fetch_charts,
+        settings=mapping(read_settings_document(config)) if revises else {},
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
@@ -195,13 +209,26 @@ def init(
     if writes_files and not dry_run:
         _require_workload(proposal, form)
         if accept_downtime is None and form is OutputFormat.TEXT and _confirm_downtime(proposal):
-            init(**given, accept_downtime=True, config=config, form=form, commit=commit)
+            init(
+                **given,
+                accept_downtime=True,
+                config=config,
+                form=form,
+                commit=commit,
+                fetch_charts=fetch_charts,
+            )
             return
     if kubeconfig and not context:  # its current context may be another one next time
         given["context"] = [f"={request.clusters['']['context']}"]
     run = replace(earlier, options=given, settings=generated)
     steps = NextSteps(proposal, opened.branch, checkout, config, writes_files, commit, deployment)
     _write_and_report(steps, opened, form, run, dry_run=dry_run)
+
+
+def _choose_url(named: str | None, checkout: Checkout | None, *, needs_https: bool) -> str:
+    if (url := checkout.url if checkout else named) is None:
+        raise BadSettings("this is not a Git checkout; run init in one, or name SOURCE and OUTPUT")
+    return over_https(url) if needs_https and named is None else url
 
 
 def _select_given(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -246,6 +273,54 @@ def _is_revision(earlier: EarlierRun, given: Mapping[str, object]) -> bool:
     return bool(changed) and (has_installation or bool(given.keys() - _DEPLOY_OPTIONS))
 
 
+def _add_missing(
+    checkout: Checkout,
+    config: Path,
+    earlier: EarlierRun,
+    form: OutputFormat,
+    *,
+    fetch_charts: bool,
+    commit: bool,
+    dry_run: bool,
+) -> None:
+    """Add the policies, overlays and monitors that the existing settings lack, with the earlier options."""
+    pipelines = load_settings(config).pipelines
+    if not all(
+        same_repository(over_https(checkout.url), over_https(pipeline.source.url)) for pipeline in pipelines
+    ):
+        raise BadSettings(
+            f"{config} already exists, and has another source than this checkout; run init in that one"
+        )
+    settings = mapping(read_settings_document(config))
+    chosen = earlier.options
+    request = Request(
+        mapping(sequence(settings["pipelines"])[0]),
+        options.parse_paths(chosen.get("path", ()), checkout),
+        gateway=options.parse_gateway(
+            *(chosen.get(name, "") for name in ("gateway", "gateway_implementation", "hostname"))
+        ),
+        automatic="automatic" in chosen,
+        approves_once="approve_once" in chosen,
+        proposes_policies=chosen.get("policy", True),
+        frontends=tuple(chosen.get("frontend", ())),
+        spare_gpus=chosen.get("spare_gpus"),
+        accepts_downtime=chosen.get("accept_downtime", False),
+        fetches_charts=fetch_charts,
+        settings=settings,
+        extends=True,
+    )
+    options.check_combination(Request({}), commits=commit, is_dry_run=dry_run)
+    tool = options.parse_sync(chosen.get("sync"))
+    target = parse_target(chosen.get("deploy"), chosen.get("image"), tool, applies=False, revises=True)
+    opened = OpenedSource(pipelines[0].source.branch, DiskTree(checkout.root))
+    with console.spinner("Looking at the specs"):
+        proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
+    if earlier.is_unedited(config):
+        earlier = replace(earlier, settings=generated)
+    steps = NextSteps(proposal, opened.branch, checkout, config, True, commit, deployment)
+    _write_and_report(steps, None, form, earlier, dry_run=dry_run)
+
+
 def _deploy_existing(
     target: Target,
     config: Path,
@@ -283,7 +358,7 @@ def _deploy_existing(
 def _write_and_report(
     steps: NextSteps, opened: OpenedSource | None, form: OutputFormat, run: EarlierRun, *, dry_run: bool
 ) -> None:
-    """Write the files and print the summary. Without `opened`, the settings exist and no source was read."""
+    """Write the files and print the summary. Without `opened`, the settings exist and are not revised."""
     proposal, checkout, config = steps.proposal, steps.checkout, steps.config
     writes_files, commit = steps.writes_files, steps.is_committed
     folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER
@@ -293,7 +368,7 @@ def _write_and_report(
     files = {**(new_files if writes_files or dry_run else {}), **settings_file}
     installed = steps.deployment.files if steps.deployment else {}
     schemas: dict[Path, str] = {}
-    if has_settings and checkout and writes_files:
+    if (has_settings or new_files) and checkout and writes_files:
         files, schemas = link_schemas(files, checkout.root, config), list_missing_schemas(checkout.root)
         own = filter(run.is_unedited, (schema_path(checkout.root, name) for name in SCHEMAS))
         steps = replace(steps, schemas=(*schemas, *own))
@@ -321,7 +396,7 @@ def _write_and_report(
     folders = [f"{steps.deployment.folder}/"] if steps.deployment else []
     written = [*(settings_file.keys() - edited), *folders, *(new_files if writes_files else ())]
     written += [f"{os.path.relpath(folder / SCHEMA_FOLDER)}/"] if schemas else []
-    printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES)])])
+    printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES) or "Nothing new."])])
     printing.show_next_steps(proposal, steps)
 
 

@@ -6,6 +6,7 @@ The record is kept in the checkout's Git folder, because the options name files 
 import hashlib
 import json
 import os
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -17,6 +18,8 @@ from pydantic import TypeAdapter
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import ask_checkout
+from gitops_rollout.onboarding._synced.overlays import BUILD_FOLDER
+from gitops_rollout.onboarding.policies import OVERLAY_FOLDER, POLICY_FOLDER
 from gitops_rollout.onboarding.repository import Checkout
 from gitops_rollout.semantics.paths import format_path, iter_scalars
 
@@ -66,15 +69,7 @@ class EarlierRun:
 
     def check_edited_settings(self, config: Path, present: Object, wanted: Object) -> None:
         """Raise BadSettings unless the edited settings have the changes that the new options need."""
-        before = dict(_flatten(self.settings))
-        now = dict(_flatten(present))
-        after = dict(_flatten(wanted))
-        edits = [
-            f"set {path} to {after[path]}" if path in after else f"remove {path}"
-            for path in before | after
-            if after.get(path) not in (before.get(path), now.get(path))
-        ]
-        if edits:
+        if edits := _list_edits(self.settings, present, wanted):
             raise BadSettings(
                 f"{config} was edited, so it is kept, and nothing was written. For these options, "
                 f"{'; '.join(edits)}. Then run this again"
@@ -101,6 +96,24 @@ def save_run(run: EarlierRun, checkout: Checkout | None, config: Path) -> None:
     if record := _locate_record(checkout, config):
         with suppress(OSError):  # a later run then keeps every file
             record.write_bytes(TypeAdapter(EarlierRun).dump_json(run))
+
+
+def _list_edits(generated: Object, present: Object, wanted: Object) -> list[str]:
+    before = dict(_flatten(generated))
+    now = dict(_flatten(present))
+    after = dict(_flatten(wanted))
+    return [
+        f"set {path} to {after[path]}" if path in after else f"remove {path}"
+        for path in before | after
+        if after.get(path) not in (before.get(path), now.get(path))
+    ]
+
+
+def _is_permanent(file: Path) -> bool:
+    """No overlay is revised: its sync object may be gone, and new pinned versions would restart pods."""
+    if OVERLAY_FOLDER in file.parts:
+        return BUILD_FOLDER in file.parts or not re.search(r"-(rollout|service)(-\d+)?\.yaml$", file.name)
+    return file.name == "kustomization.yaml" and POLICY_FOLDER not in file.parts
 
 
 def _locate_record(checkout: Checkout | None, config: Path) -> Path | None:

@@ -30,7 +30,8 @@ def link_schemas(contents: Mapping[Path, str], root: Path, config: Path) -> dict
     """Start the settings, and each file with one of our kinds, with the comment that names its schema."""
     linked = dict(contents)
     for path, content in contents.items():
-        if path == config or f"apiVersion: {GROUP}/" in content:
+        is_ours = path == config or (path.suffix == ".yaml" and f"apiVersion: {GROUP}/" in content)
+        if is_ours and not content.startswith("# yaml-language-server:"):
             schema = schema_path(root, SETTINGS if path == config else POLICY)
             relative = Path(os.path.relpath(schema, path.parent)).as_posix()
             linked[path] = f"# yaml-language-server: $schema={relative}\n{content}"

@@ -111,6 +111,12 @@ SpareGpus = Annotated[
         rich_help_panel=_POLICY,
     ),
 ]
+_FetchCharts = Annotated[
+    bool,
+    _option(
+        "--fetch-charts", None, _POLICY, "Fetch the remote charts of model servers, and let passes do so"
+    ),
+]
 AcceptDowntime = Annotated[
     bool | None,
     _option(

@@ -33,9 +33,9 @@ def show_sections(sections: Iterable[tuple[str, list[str]]]) -> None:
 
 
 def show_vendoring(proposal: Proposal) -> None:
-    """Print the commands that vendor remote charts. They are not wrapped, so that they can be pasted."""
+    """Print the commands that fetch remote charts. They are not wrapped, so that they can be pasted."""
     if commands := dict.fromkeys(command for server in proposal.left_out for command in server.commands):
-        show_sections([("To vendor the remote charts", [])])
+        show_sections([("To take the remote charts, run this with your other options", [])])
         for command in commands:
             typer.echo(f"  {command}")
 

@@ -4,14 +4,15 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.cli.init.deployment import Deployment, Target, add_deployment
-from gitops_rollout.cli.init.earlier_run import EarlierRun
+from gitops_rollout.cli.init.earlier_run import EarlierRun, _is_permanent, _list_edits
 from gitops_rollout.cli.init.editor_support import (
     SCHEMA_FOLDER,
 )
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import DiskTree
+from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import propose
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
@@ -40,11 +41,32 @@ class Proposer:
         proposal = with_warnings(proposal, files) if files else proposal
         result, deployment = self._deploy(proposal, files)
         generated = result.settings
-        if self.config in self.earlier.list_edited():
+        if request.extends and not self.earlier.is_unedited(self.config):
+            if edits := _list_edits(request.settings, request.settings, generated):
+                task = f"Your {self.config} is not replaced. In it, {'; '.join(edits)}."
+                result = replace(result, settings=request.settings, to_do=(task, *result.to_do))
+        elif self.config in self.earlier.list_edited():
             present = mapping(read_settings_document(self.config))
             self.earlier.check_edited_settings(self.config, present, generated)
             result, deployment = self._deploy(replace(proposal, settings=present), files)
-        return result, deployment, generated
+        return (
+            replace(result, files={**self._read_uncommitted(request), **result.files}),
+            deployment,
+            generated,
+        )
+
+    def _read_uncommitted(self, request: Request) -> dict[str, str]:
+        """Return the files of an earlier run that are not proposed again, and still have to be committed."""
+        written = (
+            file
+            for file in self.earlier.digests
+            if self.earlier.is_unedited(file) and not self._is_setup(file)
+        )
+        kept = [file for file in written if request.extends or _is_permanent(file)]
+        if self.checkout is None or not (paths := self.checkout.paths_of(kept)):
+            return {}
+        root = self.checkout.root
+        return {path: (root / path).read_text(encoding="utf-8") for path in list_uncommitted(root, paths)}
 
     def _deploy(self, proposal: Proposal, files: SourceFiles | None) -> tuple[Proposal, Deployment | None]:
         return (
@@ -54,6 +76,14 @@ class Proposer:
     def _propose(self, request: Request, opened: OpenedSource) -> tuple[Proposal, SourceFiles | None]:
         source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}
         request = replace(request, pipeline={**request.pipeline, "source": source})
+        allowed = (
+            sequence(at(fields, "chartRepositories"))
+            for fields in sequence(request.settings.get("pipelines"))
+        )
+        if repositories := {str(at(entry, "url")): entry for entries in allowed for entry in entries}:
+            request = replace(
+                request, pipeline={**request.pipeline, "chartRepositories": [*repositories.values()]}
+            )
         read = self.target.read_cluster if self.target else cache(read_cluster)
         files = (
             SourceFiles(opened.tree, opened.commit, limits=load_limits(self.config)) if opened.tree else None
@@ -61,7 +91,7 @@ class Proposer:
         if files is None or self.checkout is None or not self.earlier.digests:
             return propose(request, files, read), files
         setup = self.checkout.paths_of(filter(self._is_setup, self.earlier.digests))
-        revised = set(self.checkout.paths_of(self._list_revisable()))
+        revised = set(self.checkout.paths_of(() if request.extends else self._list_revisable()))
         while True:
             files = replace(files, base=DiskTree(self.checkout.root, hidden=frozenset((*revised, *setup))))
             proposal = propose(request, files, read)
@@ -76,7 +106,9 @@ class Proposer:
         return is_installed or file == self.config or SCHEMA_FOLDER in file.parts
 
     def _list_revisable(self) -> list[Path]:
-        written = [file for file in self.earlier.digests if not self._is_setup(file)]
+        written = [
+            file for file in self.earlier.digests if not self._is_setup(file) and not _is_permanent(file)
+        ]
         # A kustomization of policies is revised as a whole, or its new list would lack the edited ones.
         kept = {
             file.parent

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from gitops_rollout.cli.init.earlier_run import EarlierRun, save_run
+from gitops_rollout.cli.init.earlier_run import EarlierRun, _is_permanent, save_run
 from gitops_rollout.cli.init.next_steps import COMMIT_MESSAGE, NextSteps
 from gitops_rollout.errors import BadSettings, Refused
 from gitops_rollout.git.user_checkout import commit_new_files, list_uncommitted
@@ -30,7 +30,7 @@ def explain_kept(run: EarlierRun, written: Collection[Path]) -> dict[str, str]:
         if run.is_unedited(file)
         else "it was edited, so the new options do not apply to it"
         for file in run.digests
-        if file not in written and os.path.lexists(file)
+        if file not in written and os.path.lexists(file) and not _is_permanent(file)
     }
 
 

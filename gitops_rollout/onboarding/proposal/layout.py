@@ -56,6 +56,7 @@ class Unit:
     """The namespace that Flux or Argo CD gives its manifests; empty if they all name their own."""
     object_files: Mapping[ObjectKey, str] = field(default_factory=dict)
     """The file of each object that is no workload by its kind."""
+    has_release: bool = False
 
     @property
     def may_hold_workloads(self) -> bool:

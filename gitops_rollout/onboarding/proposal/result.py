@@ -1,10 +1,12 @@
 """The request that `init` gets, and the proposal that it returns."""
 
-from collections.abc import Mapping, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.onboarding.proposal.canary import Canary
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
@@ -35,6 +37,17 @@ class Request:
     approves_once: bool = False
     spare_gpus: int | None = None
     accepts_downtime: bool = False
+    fetches_charts: bool = False
+    """Whether chart repositories that the settings do not allow yet may be contacted."""
+    settings: Object = field(default_factory=dict)
+    """The existing settings, if any."""
+    extends: bool = False
+    """Whether their pipelines stay as they are, apart from new folders."""
+
+    @property
+    def pipelines(self) -> Sequence[Pipeline]:
+        """The existing pipelines."""
+        return read_settings(self.settings).pipelines if self.settings else ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +106,7 @@ class LeftOut:
     key: WorkloadKey | None = None
     """None if its name cannot be read."""
     commands: tuple[str, ...] = ()
-    """The shell commands that vendor its chart."""
+    """The shell commands that fetch or vendor its chart."""
 
     def to_json(self) -> Object:
         """Describe it for `init -o json`."""

@@ -10,6 +10,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
+from gitops_rollout.source._servers import UNGATED_ANNOTATION
 from gitops_rollout.source.classify.misspelt_kinds import is_similar
 from gitops_rollout.source.counterparts import COUNTERPART_ANNOTATION
 
@@ -24,6 +25,7 @@ _READ_ON: Mapping[str, str] = {
     COUNTERPART_ANNOTATION: _WORKLOAD,
     FOLDER_ANNOTATION: "RolloutPolicy",
     VERSIONED_ANNOTATION: "ConfigMap",
+    UNGATED_ANNOTATION: "Deployment",
 }
 """The annotations that users write, and the kind on which each is read."""
 _GENERATED = (

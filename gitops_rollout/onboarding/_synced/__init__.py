@@ -1,0 +1,5 @@
+"""Start `init` from the folders and charts that Flux or Argo CD deploys.
+
+Start reading at `takeover`. It gets the sync objects' folders from `targets` and their objects from `builds`,
+lets `selection` and `separation` part the servers from other applications, and `charts` declare the releases.
+"""

@@ -1,0 +1,178 @@
+"""Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.settings.settings import ChartRepository, Pipeline
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.load import Limits
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.onboarding._remote_charts import ChartUse, list_charts
+from gitops_rollout.onboarding._synced.builds import Builder, Built
+from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
+from gitops_rollout.onboarding.policies import read_as_workloads
+from gitops_rollout.onboarding.proposal.layout import contains
+from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source._servers import list_servers
+from gitops_rollout.source.helm.archives import Chart, iter_files
+from gitops_rollout.source.helm.release import resolve_path
+
+
+class NotReleased(Exception):
+    """A release yields no workload that can be rolled out."""
+
+
+class NeedsFetching(NotReleased):
+    pass
+
+
+def serves_model(target: Target, release: Object) -> bool:
+    """Return whether the chart or the values of a HelmRelease, or of the target itself, name a server."""
+    builder = target.builder
+    if release["kind"] == "Application":
+        chart = "" if "chart" in target.source else target.folder
+        names = [text(target.source.get("chart") or ("" if chart else target.source.get("repoURL")))]
+        values = [target.source.get("helm")]
+        values += [f"image: {at(entry, 'value')}" for entry in sequence(at(values[0], "parameters"))]
+        for file in map(text, sequence(at(values[0], "valueFiles"))):
+            path = resolve_path(chart, "/" + file.partition("/")[2] if file.startswith("$") else file)
+            values.append(_load(builder, path or ""))
+    else:
+        chart = find_local_chart(release)
+        beside = [built.value for built in target.objects]
+        names = [remote.name for remote in list_charts(release, beside)]
+        named = [at(entry, "name") for entry in sequence(at(release, "spec", "valuesFrom"))]
+        values = [
+            at(release, "spec", "values"),
+            *(value.get("data") for value in beside if key_of(value).name in named),
+        ]
+    has_server = any(ChartUse(name.rpartition("/")[2], values).serves_model for name in (*names, ""))
+    return has_server or (chart in builder.charts and chart_serves_model(builder, chart))
+
+
+def find_local_chart(release: Object) -> str:
+    chart = at(release, "spec", "chart", "spec")
+    is_local = at(chart, "sourceRef", "kind") == "GitRepository"
+    return (resolve_path("", text(at(chart, "chart"))) or "") if is_local else ""
+
+
+def find_chart_source(graph: SyncGraph, target: Target, release: Object) -> Built | None:
+    """Return a HelmRelease's Flux source. It has no file if it is built with the HelmRelease."""
+    reference = at(release, "spec", "chartRef") or at(release, "spec", "chart", "spec", "sourceRef")
+    if not reference:
+        return None
+    for _, value in target.objects:
+        if (value.get("kind"), key_of(value).name) == (at(reference, "kind"), at(reference, "name")):
+            return Built("", value)
+    return graph.find_manifest(target, reference)
+
+
+def is_verified(origin: Built, source: Built | None) -> bool:
+    """Return whether Flux checks the signature of a release's chart."""
+    is_signed = source and source.value["kind"] == "OCIRepository" and at(source.value, "spec", "verify")
+    return bool(is_signed or at(origin.value, "spec", "chart", "spec", "verify"))
+
+
+def chart_serves_model(builder: Builder, chart: str) -> bool:
+    names = [
+        text(at(entry, "name"))
+        for entry in sequence(at(_load(builder, f"{chart}/Chart.yaml"), "dependencies"))
+    ]
+    values = _load(builder, f"{chart}/values.yaml")
+    templates = (
+        content
+        for path, content in builder.contents.items()
+        if path.startswith(chart) and contains(chart, path)
+    )
+    return any(ChartUse(name, values).serves_model for name in (*names, "")) or any(
+        map(seems_workload, templates)
+    )
+
+
+@dataclass
+class ReleaseWriter:
+    builder: Builder
+    may_fetch: bool
+    repositories: list[ChartRepository] = field(default_factory=list)
+    """Those that the accepted releases need, and that the settings do not allow yet."""
+
+    def declare(
+        self, files: SourceFiles, pipeline: Pipeline, path: str, origin: Built, source: Built | None
+    ) -> str:
+        """Return the content of a ChartRelease at `path`, which `pipeline` reads. Raises NotReleased."""
+        key = key_of(origin.value)
+        reference: Object = {"kind": key.kind, "name": key.name}
+        namespace = key.namespace
+        if key.kind == "Application":
+            reference["file"] = f"/{origin.file}"
+            namespace = text(at(origin.value, "spec", "destination", "namespace"))
+        if source is not None and source.file:
+            reference["sourceFile"] = f"/{source.file}"
+        if is_verified(origin, source):
+            reference["skipVerify"] = True
+        release: Object = {
+            "apiVersion": API_VERSION,
+            "kind": "ChartRelease",
+            "metadata": {"name": key.name, **({"namespace": namespace} if namespace else {})},
+            "spec": {"from": reference},
+        }
+        files = files.with_files({path: emit(release)})
+        missing = self._list_missing(Survey(files, pipeline, pipeline.source.paths))
+        if missing and not self.may_fetch:
+            raise NeedsFetching(f"its chart needs {missing[0].url}, which only --fetch-charts contacts")
+        pipeline = replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
+        _check_release(files, pipeline, path)
+        self.repositories += [entry for entry in missing if entry not in self.repositories]
+        releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
+        (located,) = (located for located in releases.located if located.file == path)
+        pins = {text(pin["name"]): pin for pin in _list_versions(releases.read_chart(located.release))}
+        header = (
+            "# The pinned versions keep the running pods' labels. Leave them when the chart is updated.\n"
+        )
+        return header + emit(with_at(release, ("spec", "pinnedVersions"), [*pins.values()]), sort=False)
+
+    def _list_missing(self, survey: Survey) -> list[ChartRepository]:
+        allowed = tuple(f"{entry.url}/" for entry in survey.pipeline.chart_repositories)
+        charts = (chart for located in survey.locate_releases().located for chart in located.remote_charts)
+        urls = {chart.repository: chart.url for chart in charts if not f"{chart.url}/".startswith(allowed)}
+        sources = (built.value for built in self.builder.search("insecure: true"))
+        insecure = tuple(
+            text(at(value, "spec", "url")).rstrip("/") + "/"
+            for value in sources
+            if at(value, "spec", "insecure")
+        )
+        return [
+            ChartRepository(
+                url=repository, plain_http=url.startswith("oci://") and f"{url}/".startswith(insecure)
+            )
+            for repository, url in urls.items()
+        ]
+
+
+def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:
+    source = files.read(pipeline)
+    servers = [server for server in list_servers(source) if server.file == path]
+    if keys := [server.key for server in servers if not server.obstacle]:
+        source = read_as_workloads(files, pipeline, keys)
+    for problem in source.problems:
+        if problem.file == path:
+            raise NotReleased(f"its release is refused with {problem.code}: {problem.message}")
+    if all(source.specs.file(key) != path for key in source.specs):
+        raise NotReleased(
+            servers[0].obstacle if servers else "with its values, the chart renders no model server"
+        )
+
+
+def _list_versions(chart: Chart) -> Iterator[Object]:
+    """Yield the versions of a chart's dependencies, and then its own."""
+    for path, raw in sorted(iter_files(chart), key=lambda file: -len(file[0])):
+        fields = mapping(load_single_or_none(raw, Limits())) if f"/{path}".endswith("/Chart.yaml") else {}
+        if fields.get("name") and fields.get("type") != "library":
+            yield {name: str(fields[name]) for name in ("name", "version", "appVersion") if fields.get(name)}
+
+
+def _load(builder: Builder, path: str) -> Json:
+    return load_single_or_none(builder.contents.get(path.lstrip("/"), b""), Limits())

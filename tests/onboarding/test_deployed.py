@@ -1,0 +1,320 @@
+"""`init` takes the servers that Flux or Argo CD deploys, as they deploy them, and nothing else."""
+
+import subprocess
+
+import pytest
+import yaml
+
+from tests import gitrepo
+from tests.cli.shell import run
+from tests.onboarding.test_model_servers import VLLM, deployment, service
+from tests.onboarding.test_sync_objects import argo, document, flux, holds
+from tests.programs import program
+from tests.servers.chart_repositories import PublicRegistry, serve
+
+pytestmark = pytest.mark.usefixtures("tools")
+
+
+def server(name="chat", **container):
+    return "---\n" + yaml.safe_dump_all([deployment(name, VLLM | container), service(name)]).replace(
+        "  namespace: serving\n", ""
+    )
+
+
+WEB = server("web", image="nginx")
+SETTINGS = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {TAG: v7}"
+CHART = {
+    "charts/llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
+    "charts/llm/values.yaml": "image: vllm/vllm-openai:v1\n",
+    "charts/llm/templates/all.yaml": server("{{ .Release.Name }}", image="{{ .Values.image }}"),
+}
+
+
+def publish(user, *options):
+    """Run a pass, and return the output's Deployments by namespace and name."""
+    user.git("push", "--quiet", "origin", "HEAD")
+    user("once", *options)
+    files = gitrepo.git(user.origin, "grep", "-l", "^kind: Deployment", "rollouts").split()
+    values = [yaml.safe_load(gitrepo.git(user.origin, "show", file)) for file in files]
+    return {
+        "{namespace}/{name}".format(**value["metadata"]): value for value in values if "metadata" in value
+    }
+
+
+def image_of(value):
+    return value["spec"]["template"]["spec"]["containers"][0]["image"]
+
+
+def build(folder):
+    output = subprocess.run([program("kustomize"), "build", folder], check=True, capture_output=True).stdout
+    return {(value["kind"], value["metadata"]["name"]): value for value in yaml.safe_load_all(output)}
+
+
+def reasons(proposal):
+    return {server["name"]: server["reason"] for server in proposal["leftOut"]}
+
+
+def flux_layout(app):
+    """A parent gives its children their variables, and their folder gives them their namespace."""
+    references = [{"kind": "ConfigMap", "name": "settings"}, {"kind": "Secret", "name": "secrets"}]
+    patch = document(
+        "kustomize.toolkit.fluxcd.io/v1",
+        "Kustomization",
+        "all",
+        {"postBuild": {"substituteFrom": references}},
+    )
+    metadata = {"labels": {"team": "ml"}, "annotations": {"owner": "ada"}}
+    return {
+        "cluster/apps.yaml": flux(
+            "apps", "apps", patches=[{"patch": patch, "target": {"kind": "Kustomization"}}]
+        ),
+        "apps/ai/kustomization.yaml": "namespace: ai\nresources: [settings.yaml, chat/ks.yaml]",
+        "apps/ai/settings.yaml": SETTINGS,
+        "apps/ai/chat/ks.yaml": flux(
+            "chat", "apps/ai/chat/app", targetNamespace="ai", commonMetadata=metadata
+        ),
+        "apps/ai/chat/app/kustomization.yaml": "resources: [all.yaml]",
+        "apps/ai/chat/app/all.yaml": app,
+        "apps/ai/old/ks.yaml": flux("old", "apps/ai/old/app"),
+        "apps/ai/old/app/all.yaml": server("old"),
+    }
+
+
+def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
+    files = flux_layout(server(image="vllm/vllm-openai:${TAG}"))
+    user.has(files)
+    proposal = user.init("--commit")
+    assert not holds(proposal)
+    assert "nothing applies apps/ai/old/ks.yaml" in reasons(proposal)["old"]
+    ((name, chat),) = publish(user).items()
+    assert (name, image_of(chat)) == ("ai/chat", "vllm/vllm-openai:v7")
+    assert (chat["metadata"]["labels"]["team"], chat["metadata"]["annotations"]["owner"]) == ("ml", "ada")
+    assert chat["spec"]["template"]["metadata"] == {"labels": {"app": "chat"}}
+
+    user.write({"apps/ai/chat/ks.yaml": files["apps/ai/chat/ks.yaml"].replace("team: ml", "team: ops")})
+    assert holds(user.init()) == {"chat:commonMetadata"}
+
+
+def helm_release(name, image):
+    spec = {"chartRef": {"kind": "OCIRepository", "name": "llm"}, "values": {"image": image}}
+    return document("helm.toolkit.fluxcd.io/v2", "HelmRelease", name, spec)
+
+
+@pytest.fixture(scope="module")
+def registry(tmp_path_factory):
+    with serve(PublicRegistry, tmp_path_factory.mktemp("charts")) as running:
+        yield running
+
+
+def test_remote_chart_is_fetched_on_request_and_keeps_its_pinned_version(user, registry):
+    spec = {"url": f"{registry.url}/llm", "ref": {"tag": "0.1.0"}, "insecure": True}
+    app = document("source.toolkit.fluxcd.io/v1", "OCIRepository", "llm", spec)
+    app += helm_release("chat", "vllm/vllm-openai:${TAG}")
+    user.has(flux_layout(app))
+    assert "gitops-rollout init --fetch-charts" in run("init").out
+    assert "/v2/" not in (registry.folder / "log").read_text()
+    assert "HELM_FAILED" in run("init", "--fetch-charts").out
+
+    registry.publish(CHART)
+    assert not holds(user.init("--fetch-charts", "--commit"))
+    assert user.pipelines[0]["chartRepositories"] == [{"url": registry.url, "plainHttp": True}]
+    assert image_of(publish(user)["ai/chat"]) == "vllm/vllm-openai:v7"
+    release = user.checkout / "rollout-overlays/chat/chat-release.yaml"
+    pinned = release.read_text()
+    assert "version: 0.1.0+" in pinned
+
+    registry.publish(CHART, "0.2.0")
+    app = app.replace("0.1.0", "0.2.0") + helm_release("coder", "vllm/vllm-openai:v2")
+    user.has({"apps/ai/chat/app/all.yaml": app + helm_release("hidden", "vllm/vllm-openai:${SECRET}")})
+    proposal = user.init("--spare-gpus", "1")
+    assert [workload["name"] for workload in proposal["workloads"]] == ["chat", "coder"]
+    assert "SECRET" in reasons(proposal)["hidden"]
+    assert release.read_text() == pinned
+
+
+def application_set(generator, source):
+    spec = yaml.safe_load(argo("", "", source=source, destination={"namespace": "ai"}))["spec"]
+    template = {"metadata": {"name": "{{name}}"}, "spec": spec}
+    return document(
+        "argoproj.io/v1alpha1", "ApplicationSet", "all", {"generators": [generator], "template": template}
+    )
+
+
+def test_each_application_of_a_local_chart_is_a_release(user):
+    source = {"path": "charts/llm", "helm": {"values": "image: vllm/vllm-openai:{{name}}"}}
+    user.has(
+        CHART
+        | {"cd/all.yaml": application_set({"list": {"elements": [{"name": "a"}, {"name": "b"}]}}, source)}
+    )
+    proposal = user.init("--commit")
+    assert (holds(proposal), proposal["leftOut"]) == (set(), [])
+    images = {name: image_of(value) for name, value in publish(user).items()}
+    assert images == {"ai/a": "vllm/vllm-openai:a", "ai/b": "vllm/vllm-openai:b"}
+
+
+def test_unknown_generator_is_a_stated_assumption(user):
+    user.has(
+        {
+            "cd/all.yaml": application_set({"clusters": {}}, {"path": "chat"}) + argo("web", "web"),
+            "chat/all.yaml": server(),
+            "web/all.yaml": WEB,
+        }
+    )
+    assumed = " ".join(user.init()["assumed"])
+    assert "generator 'clusters'" in assumed
+    assert "chat is deployed as it is written" in assumed
+
+
+SHARED = """\
+# This comment stays.
+namespace: ai
+labels: [{pairs: {backup: daily}}]
+images: [{name: vllm/vllm-openai, newTag: v9}]
+patches:
+- path: scale.yaml
+configMapGenerator:
+- name: tuning
+  envs: [tuning.env]
+resources:
+- %s
+- web.yaml
+"""
+TUNED = server(envFrom=[{"configMapRef": {"name": "tuning"}}])
+
+
+@pytest.mark.parametrize(
+    ("entry", "files"),
+    [
+        ("chat", {"apps/chat/kustomization.yaml": "resources: [all.yaml]", "apps/chat/all.yaml": TUNED}),
+        ("chat/all.yaml", {"apps/chat/all.yaml": TUNED, "apps/chat/old.yaml": server("old")}),
+        ("all.yaml", {"apps/all.yaml": TUNED}),
+        ("all.yaml", {"apps/all.yaml": TUNED + server("ui", image="ui", args=["http://chat:80"])}),
+    ],
+    ids=["folder", "subfolder", "file", "document"],
+)
+def test_shared_build_is_divided_without_a_change_to_any_object(user, entry, files):
+    user.has(
+        files
+        | {
+            "cluster/apps.yaml": flux("apps", "apps"),
+            "apps/kustomization.yaml": SHARED % entry,
+            "apps/scale.yaml": document("apps/v1", "Deployment", "chat", {"replicas": 2}),
+            "apps/tuning.env": "A=b\n",
+            "apps/web.yaml": WEB,
+        }
+    )
+    before = build("apps")
+    assert not holds(user.init("--commit"))
+    assert build("apps") == before
+    user.git("apply", "--index", "rollout-overlays/apps.patch")
+    ours = build("rollout-overlays/apps/build")
+    assert sorted(kind for kind, _ in ours) == ["ConfigMap", "Deployment", "Service"]
+    assert ours.items() <= before.items()
+    assert build("apps") == {key: before[key] for key in before.keys() - ours.keys()}
+    assert (user.checkout / "apps/kustomization.yaml").read_text().startswith("# This comment stays.")
+    assert user.init()["files"] == {}
+
+
+def test_server_that_cannot_be_separated_is_left_out_until_its_folder_is_named(user):
+    user.has(
+        {
+            "cluster/apps.yaml": flux("apps", "apps"),
+            "apps/kustomization.yaml": "resources: [all.yaml]\nconfigMapGenerator: [{name: tuning}]",
+            "apps/all.yaml": TUNED + TUNED.replace("chat", "web").replace("vllm", "web"),
+        }
+    )
+    assert "Deployment/chat would differ" in reasons(user.init("--dry-run"))["chat"]
+    assert holds(user.init("--path", "apps")) == {"apps:unrelated"}
+
+
+def test_each_cluster_gets_its_own_overlay_and_pipeline(user):
+    sites = ("east", "west")
+    user.has(
+        {"chat/all.yaml": server()}
+        | {
+            f"clusters/{site}/chat.yaml": flux(
+                "chat", "chat", targetNamespace="ai", images=[{"name": "vllm/vllm-openai", "newTag": site}]
+            )
+            for site in sites
+        }
+    )
+    assert not holds(user.init())
+    assert [pipeline["name"] for pipeline in user.pipelines] == [*sites]
+    for site in sites:
+        assert image_of(build(f"rollout-overlays/chat/{site}/build")["Deployment", "chat"]).endswith(site)
+
+
+def test_argo_cd_s_kustomize_options_are_reproduced(user):
+    options = {
+        "images": ["vllm/vllm-openai=mirror.test:5000/vllm-openai:v3"],
+        "commonLabels": {"a": "b"},
+        "namePrefix": "my-",
+    }
+    application = argo(
+        "chat", "", source={"path": "chat", "kustomize": options}, destination={"namespace": "ai"}
+    )
+    user.has(
+        {
+            "cd/chat.yaml": application,
+            "chat/kustomization.yaml": "resources: [all.yaml]",
+            "chat/all.yaml": server(),
+        }
+    )
+    assert not holds(user.init("--commit"))
+    chat = publish(user)["ai/my-chat"]
+    assert (image_of(chat), chat["spec"]["selector"]["matchLabels"]["a"]) == (
+        "mirror.test:5000/vllm-openai:v3",
+        "b",
+    )
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_plain_init_adds_a_new_application_after_the_old_owner_is_gone(user, is_edited):
+    user.has(
+        {"cd/all.yaml": argo("chat", "chat", destination={"namespace": "ai"}), "chat/all.yaml": server()}
+    )
+    user.init("--commit")
+    settings = user.checkout / "gitops-rollout.yaml"
+    written = settings.read_text() + "# mine\n" * is_edited
+    settings.write_text(written)
+    user.has(
+        {
+            "cd/all.yaml": argo("coder", "coder", destination={"namespace": "code"}),
+            "coder/all.yaml": server("coder"),
+        }
+    )
+    proposal = user.init("--commit")
+    if is_edited:
+        assert settings.read_text() == written
+        assert 'source.paths[1] to "rollout-overlays/coder"' in proposal["toDo"][0]
+    else:
+        assert sorted(publish(user)) == ["ai/chat", "code/coder"]
+
+
+def test_later_server_gets_a_warning_until_it_has_a_policy_or_opts_out(user):
+    def warned():
+        warnings = user("validate", "specs", "-o", "json").json["warnings"]
+        return [
+            warning["file"]
+            for warning in warnings
+            if warning["code"] in ("UNGATED_SERVER", "ANNOTATION_IGNORED")
+        ]
+
+    user.has({"specs/chat.yaml": server()})
+    user.init("--commit")
+    silenced = server("tiny").replace(
+        "metadata:\n", "metadata:\n  annotations: {gitops-rollout.io/ungated: 'true'}\n", 1
+    )
+    user.has({"specs/coder.yaml": server("coder"), "specs/tiny.yaml": silenced})
+    assert warned() == ["specs/coder.yaml"]
+    assert list(user.init("--commit")["files"]) == ["specs/coder-rollout.yaml"]
+    assert warned() == []
+    assert "Nothing new" in user("init", "--commit").out
+
+
+def test_error_of_a_failed_release_is_shown(user):
+    release = document("gitops-rollout.io/v1alpha1", "ChartRelease", "chat", {"chart": "/charts/llm"})
+    user.has(
+        CHART | {"charts/llm/templates/all.yaml": '{{ fail "no model" }}', "releases/chat.yaml": release}
+    )
+    assert "no model" in run("init").err
