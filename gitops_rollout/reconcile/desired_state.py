@@ -23,6 +23,7 @@ from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.reconcile.objects._opted_out import find_opted_out
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
 from gitops_rollout.rollout.state.inputs import Desired, Presence
+from gitops_rollout.source.broken.suspects import list_unseen_releases
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 MOVED_FROM = "gitops-rollout.io/moved-from"
@@ -116,8 +117,13 @@ class DesiredState:
         # yet.
         successor = self.moved.get(key)
         if source.partly_unreadable or (successor is not None and successor not in self.published_workloads):
-            causes = dict.fromkeys(suspect.cause for suspect in source.find_unread_specs(key))
-            return Desired(Presence.HELD, problems=tuple(causes), freezes=source.policies.freezes)
+            suspects = source.find_unread_specs(key) or list_unseen_releases(source.suspects, key.namespace)
+            return Desired(
+                Presence.HELD,
+                problems=tuple(dict.fromkeys(suspect.cause for suspect in suspects)),
+                freezes=source.policies.freezes,
+                may_be_unread=source.partly_unreadable and key not in self.opted_out,
+            )
         # It is also held if `guard_removals` has not exempted it from a hold on removals.
         is_guarded = self.removal_hold_reason and key not in self.exempt_from_hold and successor is None
         if is_guarded or key in self.opted_out:

@@ -155,6 +155,8 @@ class Desired:
     """Whether Argo CD assigns a released object to its workload's Application; None if that is unknown."""
     has_opted_out: bool = False
     """Whether its spec is still in the source, but no RevisionRollout names it."""
+    may_be_unread: bool = False
+    """Whether its HELD spec may be in a file or a chart that cannot be read now."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

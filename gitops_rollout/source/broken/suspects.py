@@ -10,7 +10,7 @@ from gitops_rollout.api.policy.merge import LAST_POLICY_STAYS, PolicySelection, 
 from gitops_rollout.api.policy.parsing import RolloutPolicy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.source.broken.outlines import FREEZE, POLICY, ROLLOUT, Outline
+from gitops_rollout.source.broken.outlines import FREEZE, POLICY, RELEASE, ROLLOUT, Outline
 
 ANY_KIND = ""
 """The kind of a suspect of which nothing is legible. It concerns the workloads in and below its folder."""
@@ -62,6 +62,15 @@ def select_suspects(
             applies = suspect.may_be([ROLLOUT], key.namespace, [key.name])
         if applies:
             yield suspect
+
+
+def list_unseen_releases(suspects: Iterable[Suspect], namespace: str) -> list[Suspect]:
+    """Return a namespace's refused releases whose charts were not searched, because they name no path."""
+    return [
+        suspect
+        for suspect in suspects
+        if suspect.may_be([RELEASE], namespace) and {"from", "repository"} & {*suspect.outline.references}
+    ]
 
 
 def is_suspended(

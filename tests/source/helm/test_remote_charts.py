@@ -80,15 +80,16 @@ def test_chart_bump_opens_no_gate_image_bump_rolls_out_and_rollback_needs_no_reg
     server.stop()
     team.commit({"chat.yaml": remote_release(server.url, "0.2.0", values={"tag": "two"})})
     team.settle()
-    assert team("gate", "approve", *CHAT).code == 0
-    team.settle()
+    while team.gates():
+        assert team("gate", "approve", *CHAT).code == 0
+        team.settle()
     assert "engine:two" in team.published()
 
     shutil.rmtree(team.folder / "cache")
     assert_held(team, "cannot be fetched")
-    result = team("rollback", *CHAT)
-    print(result, team.gates())
-    assert result.code == 0, result.err
+    assert "cannot be fetched" in json.dumps(team.json("status")["workloads"])
+    result = team("rollback", *CHAT, "--now")
+    assert "Rollback published" in result.out
     assert "engine:one" in team.published()
     server.start()
     team.settle()

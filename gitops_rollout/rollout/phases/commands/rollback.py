@@ -149,7 +149,8 @@ def is_published(state: State, revision_id: str) -> bool:
 def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> str:
     """Explain why the rollback is impossible; empty if it is possible."""
     state, target = builder.state, find_target(builder, command.revision)
-    if inputs.desired.presence in (Presence.ABSENT, Presence.HELD):
+    may_exist = inputs.desired.may_be_unread and state.withdraw is None
+    if inputs.desired.presence in (Presence.ABSENT, Presence.HELD) and not may_exist:
         return "its spec is gone from the source: put it back, then roll back"
     if target is None:
         return _why_not_found(builder, command.revision.strip())

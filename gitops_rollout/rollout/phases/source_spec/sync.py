@@ -49,7 +49,8 @@ def _accept_and_settle(
 def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool) -> PlanBuilder:
     """Validate the spec, and accept its policy and revision, and its controls if `with_controls` is set."""
     spec = inputs.desired.spec
-    if inputs.desired.presence in (Presence.REFUSED, Presence.UNSEEN):
+    may_exist = inputs.desired.may_be_unread and builder.state.withdraw is None
+    if inputs.desired.presence in (Presence.REFUSED, Presence.UNSEEN) or may_exist:
         return spec_changes.continue_held_rollback(inputs, builder)
     if inputs.desired.presence is not Presence.PRESENT or spec is None:
         return builder
