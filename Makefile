@@ -54,7 +54,7 @@ help:
 	@echo "make test-node    run the built image, failing pods and the trial on a real kubelet; needs root and cgroup v1; option: RECORD=1"
 	@echo "make canary       roll out a good and a slow revision of real Dynamo under load; needs Linux"
 	@echo "make programs     cache kubectl, kustomize, helm, the API server, Gitea, Traefik, llama.cpp, Ollama and actionlint; needs micromamba"
-	@echo "make prometheus   cache Debian's Prometheus and VictoriaMetrics"
+	@echo "make prometheus   cache Debian's Prometheus, VictoriaMetrics and OCI registry"
 	@echo "make browser      install Debian's Chromium for the dashboard tests"
 	@echo "make base         build the Debian root in which the Dockerfile's steps are tested; needs root"
 	@echo "make bench        measure every performance goal"

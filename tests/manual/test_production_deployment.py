@@ -4,54 +4,22 @@ Kubernetes' own controllers are real, and clients follow their EndpointSlices.
 """
 
 from dataclasses import replace
-from datetime import timedelta
 
 import pytest
 import yaml
 
-from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.rollout.state.inputs import Command
 from tests.commits.application import Application
-from tests.commits.node import CONTROLLERS, FAILED, Node
+from tests.commits.node import CONTROLLERS
+from tests.manual.deployment_team import Team
 from tests.manual.guide import follows
-from tests.manual.production import NAMESPACE, SET_UP, Production, finish_install, open_production
+from tests.manual.production import NAMESPACE, SET_UP, finish_install, open_production
 from tests.servers.sync_tools import real_controllers
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 FIRST = Application()
 SECOND = Application(tag=2, port=8080)
 THIRD = Application(tag=3, port=8080)
-
-
-class Team(Production):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.node = self.engines = Node(self.server)
-        self.command = None
-
-    def _sync(self, _commit):
-        self.tool.resync()
-
-    def _run_pass(self, runner):
-        commands = self.command and {WorkloadKey(NAMESPACE, "Deployment", "chat"): self.command}
-        self.command = None
-        return replace(runner, sync_requests=None).run_pass(self.now, commands)
-
-    def serve_requests(self):
-        self.now += timedelta(minutes=15)
-        assert FAILED not in self.call()
-
-    def call(self):
-        """Return the tags that answer clients."""
-        self.node.settle()
-        return {answer.partition("server-")[2][:1] or FAILED for answer in self.node.call(NAMESPACE)}
-
-    def run_until_served_by(self, *tags):
-        next(None for _ in self.passes() if self.sync_and_call() == set(tags))
-
-    def sync_and_call(self):
-        self.tool.resync()
-        return self.call()
 
 
 def files(application):

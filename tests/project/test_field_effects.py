@@ -43,7 +43,8 @@ ALWAYS_USED = {
     "LabelModel": "key value",
     "ReleaseGroupModel": "name",
     "FreezeModel": "from reason",
-    "ReleaseSpec": "chart valuesFiles values fileValues releaseName kubeVersion apiVersions",
+    "ReleaseSpec": "chart valuesFiles values fileValues releaseName kubeVersion apiVersions from repository",
+    "ReleaseOrigin": "kind name file",
     "FileValue": "name path",
 }
 """Used whenever the mapping that holds them is."""
@@ -51,6 +52,9 @@ ALWAYS_USED = {
 REFUSED_WHERE_UNUSED = {
     "PipelineModel": "apply defaultPolicy",
     "SourceModel": "paths",
+    "ChartRepositoryModel": "usernameFile usernameEnv passwordFile passwordEnv caFile plainHttp",
+    "ReleaseSpec": "version",
+    "ReleaseOrigin": "sourceFile skipVerify",
     "ClusterModel": "inCluster context kubeconfig",
     "MetricsModel": "tokenFile tokenEnv usernameFile usernameEnv passwordFile passwordEnv",
     "ForgeModel": "tokenFile tokenEnv githubApp independentApproval",
@@ -85,7 +89,8 @@ WARNED_ELSEWHERE = {
 
 USED_ON_DEMAND = {
     "SettingsModel": "kustomize helm",
-    "PipelineModel": "kthena dynamo dynamoVersion crds metrics configMaps",
+    "PipelineModel": "kthena dynamo dynamoVersion crds metrics configMaps chartRepositories",
+    "ChartRepositoryModel": "url",
     "ReleaseSpec": "hooks crds pinnedVersions",
     "PinnedVersion": "version appVersion",
 }

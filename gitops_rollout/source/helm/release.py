@@ -161,6 +161,8 @@ def _read_spec(item: SourceItem) -> ReleaseSpec:
             raise NotRendered(
                 _INVALID, f"the {spec.origin.kind} states this; remove it here", f"spec.{field}"
             )
+        if spec.origin.kind == "Application" and (spec.origin.source_file or spec.origin.skip_verify):
+            raise NotRendered(_INVALID, "sourceFile and skipVerify are only for a HelmRelease", "spec.from")
     elif not spec.chart:
         message = "this is required, unless `from` names a HelmRelease or an Application"
         raise NotRendered(_INVALID, message, "spec.chart")

@@ -40,7 +40,7 @@ _FILE_FIELDS = {
 _PLUGIN_FILES = (*_GENERATOR_FILES, "path", "paths", "targetfilepath")
 _HELM_FIELDS = ("helmchartinflationgenerator", "helmcharts")
 _NO_HELM = (
-    "kustomize does not run helm here; vendor the chart and list a ChartRelease under resources "
+    "kustomize does not run helm here; list a ChartRelease with this chart under resources instead "
     "(docs/guides/helm.md)"
 )
 _REMOTE = re.compile(

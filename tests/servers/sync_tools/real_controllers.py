@@ -27,7 +27,10 @@ Commands = Mapping[str, tuple[int, list[str]]]
 
 def read_crds(name: str) -> list[Any]:
     """Return the tool's CRDs, or skip the test."""
-    files = [file for variable in _CRD_VARIABLES[name] for file in sorted(path_from(variable).glob("*.yaml"))]
+    variables = [*_CRD_VARIABLES[name]]
+    if name == "flux" and "FLUX_HELM_CONTROLLER" in os.environ:
+        variables.append("FLUX_HELM_CRDS")
+    files = [file for variable in variables for file in sorted(path_from(variable).glob("*.yaml"))]
     values = (value for file in files for value in yaml.load_all(file.read_bytes(), yaml.CSafeLoader))
     return [value for value in values if value and value.get("kind") == "CustomResourceDefinition"]
 
@@ -75,7 +78,12 @@ def _flux_commands(folder: Path, scratch: Path, new_port: Callable[[], int]) -> 
         f"--health-addr={_HOST}:{health}",
         "--requeue-dependency=2s",
     ]
-    return {"source-controller": (storage, source), "kustomize-controller": (health, kustomize)}
+    commands = {"source-controller": (storage, source), "kustomize-controller": (health, kustomize)}
+    if binary := os.environ.get("FLUX_HELM_CONTROLLER"):
+        port = new_port()
+        flags = ["--metrics-addr=0", f"--health-addr={_HOST}:{port}", "--requeue-dependency=2s"]
+        commands["helm-controller"] = (port, [binary, *flags])
+    return commands
 
 
 def _argocd_commands(folder: Path, scratch: Path, new_port: Callable[[], int]) -> Commands:

@@ -1,0 +1,161 @@
+"""Follow docs/start/production.md from a release that Flux's helm-controller has installed.
+
+Flux, the OCI registry, Gitea and Kubernetes' controllers are real.
+"""
+
+import shutil
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from gitops_rollout.rollout.state.inputs import Command
+from tests.commits.application import Application
+from tests.commits.node import CONTROLLERS
+from tests.manual.deployment_team import Team
+from tests.manual.guide import follows
+from tests.manual.production import NAMESPACE, SET_UP, install, open_production
+from tests.servers.chart_repositories import PublicRegistry, serve
+from tests.servers.sync_tools import flux
+from tests.servers.sync_tools.objects import reference
+from tests.source.helm.charts import chart
+from tests.source.helm.origins import document, kustomization, remote_release
+from tests.upstream.pod_process import path_from
+
+pytestmark = [pytest.mark.real, pytest.mark.slow]
+APP = "kubernetes/apps/serving/chat/app"
+DOMAIN = "hidden.example"
+INGRESS = {
+    "rules": [{"host": "{{ .Values.host }}"}],
+    "defaultBackend": {"service": {"name": "chat", "port": {"number": 80}}},
+}
+
+
+def build_chart():
+    deployment, *others = (
+        value for value in Application(tag="TAG").objects(NAMESPACE) if value["kind"] != "Secret"
+    )
+    version = {"helm.sh/chart": 'llm-{{ .Chart.Version | replace "+" "_" }}'}
+    template = deployment["spec"]["template"]
+    for value in (deployment, template, *others):
+        value["metadata"]["labels"] = value["metadata"].get("labels", {}) | version
+    template["spec"]["containers"][0]["env"].append({"name": "TZ", "value": "{{ .Values.zone }}"})
+    return chart(
+        server=yaml.safe_dump_all([deployment, *others]).replace("TAG", "{{ .Values.tag }}"),
+        ingress=document("networking.k8s.io/v1", "Ingress", spec=INGRESS),
+        script=document("v1", "ConfigMap", "script", data={"run.sh": "echo ${HOME} $$"}),
+    )
+
+
+def sync_object(name, path, **spec):
+    spec |= {
+        "path": path,
+        "prune": True,
+        "interval": "10m",
+        "sourceRef": {"kind": "GitRepository", "name": "specs"},
+    }
+    return document(*flux.KUSTOMIZATION, name, "flux-system", spec=spec)
+
+
+def flux_release(registry, tag, version="0.1.0"):
+    values = {"tag": str(tag), "zone": "${ZONE}", "host": "${APP}.${DOMAIN}"}
+    return {f"{APP}/helmrelease.yaml": remote_release(registry.url, version, "", values=values)}
+
+
+def flux_layout():
+    variables = [{"kind": "ConfigMap", "name": "settings"}, {"kind": "Secret", "name": "secrets"}]
+    return {
+        "kubernetes/cluster/apps.yaml": sync_object("apps", "./kubernetes/apps"),
+        "kubernetes/cluster/settings.yaml": document(
+            "v1", "ConfigMap", "settings", "flux-system", data={"ZONE": "UTC"}
+        ),
+        "kubernetes/apps/kustomization.yaml": kustomization("serving/chat/ks.yaml", "system/gpu/ks.yaml"),
+        "kubernetes/apps/system/gpu/ks.yaml": sync_object("gpu", "./kubernetes/apps/system/gpu/app"),
+        "kubernetes/apps/system/gpu/app/driver.yaml": document("v1", "ConfigMap", "driver", "default"),
+        "kubernetes/apps/serving/chat/ks.yaml": sync_object(
+            "chat",
+            f"./{APP}",
+            targetNamespace=NAMESPACE,
+            commonMetadata={"labels": {"team": "ai"}},
+            dependsOn=[{"name": "gpu"}],
+            postBuild={"substitute": {"APP": "chat"}, "substituteFrom": variables},
+        ),
+        f"{APP}/kustomization.yaml": kustomization("helmrelease.yaml", "hub.yaml"),
+        f"{APP}/hub.yaml": document("v1", "Secret", "hub", "", stringData={"token": "${TOKEN}"}),
+    }
+
+
+@pytest.fixture
+def registry(tmp_path):
+    path_from("FLUX_HELM_CONTROLLER")  # skips before any server starts
+    with serve(PublicRegistry, tmp_path) as running:
+        for version in ("0.1.0", "0.2.0"):
+            running.publish(build_chart(), version)
+        yield running
+
+
+@pytest.fixture
+def team(registry, guide, populated, tmp_path):
+    guide.stand_in("docker")
+    guide.replace("--commit", "--commit --approve-once --fetch-charts")
+    guide.remaining[1] = replace(guide.remaining[1], shown=())  # the page shows a ModelServing
+    with open_production(
+        guide, populated, tmp_path, "flux", real=True, kube_controllers=CONTROLLERS, team=Team
+    ) as opened:
+        yield opened
+
+
+def read_others(team):
+    names = (
+        ("networking.k8s.io/v1", "Ingress", "chat"),
+        ("v1", "Secret", "hub"),
+        ("v1", "ConfigMap", "script"),
+    )
+    lives = (
+        team.tool.objects.get(reference(version, kind, NAMESPACE, name)) for version, kind, name in names
+    )
+    return [(live["metadata"]["uid"], live.get("spec") or live["data"]) for live in lives]
+
+
+@follows("start/production.md", *SET_UP)
+def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(registry, guide, team, tmp_path):
+    team.create_repository(flux_layout() | flux_release(registry, 1))
+    secrets = {"stringData": {"DOMAIN": DOMAIN, "TOKEN": "hidden-token"}}
+    team.apply(reference("v1", "Secret", "flux-system", "secrets") | secrets)
+    team.sync_folder("cluster", "kubernetes/cluster")
+    team.until(lambda: team.call() == {"1"})
+    pods = team.pods()
+    others = read_others(team)
+
+    with team.service(install(guide, team, tmp_path)):
+        guide.run()
+    team.run_until("Stable")
+    assert guide.shell("git diff --name-only --diff-filter=a HEAD~") == ""
+    team.push({"kubernetes/apps/kustomization.yaml": kustomization("system/gpu/ks.yaml")})
+    team.until(lambda: not team.tool.objects.get(reference(*flux.KUSTOMIZATION, "flux-system", "chat")))
+    assert "kubectl delete helmrelease" in guide.shell("gitops-rollout adopt")
+    guide.shell("kubectl --context production delete helmrelease chat -n serving")
+    assert (team.sync_and_call(), team.pods(), read_others(team)) == ({"1"}, pods, others)
+
+    team.push(flux_release(registry, 2))
+    team.run_until_served_by("2")
+    team.run_until("Stable")
+    assert team.sync_and_call() == {"2"}
+    before = team.pods(), len(team.merged)
+
+    team.push(flux_release(registry, 2, "0.2.0"))
+    team.run_until("Stable")
+    assert (team.sync_and_call(), team.pods(), len(team.merged)) == ({"2"}, *before)
+    (ingress,) = team.list("/apis/networking.k8s.io/v1", "ingresses")
+    assert ingress["metadata"]["labels"][f"{flux.GROUP}/name"] == "serving.others"
+
+    team.push(flux_release(registry, 3, "0.2.0"))
+    team.run_until_served_by("3")
+    registry.stop()
+    shutil.rmtree(team.settings.cache)
+    team.has_broken_files = True
+    team.command = Command.ABORT
+    team.run_until_served_by("2")
+    next(None for _ in team.passes() if team.pods() == before[0])
+    assert read_others(team) == others
+    assert "hidden" not in guide.shell("git fetch -q && git log -p origin/main origin/rollouts")
