@@ -245,7 +245,11 @@ class _Planner:
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
         kinds = ("Kustomization", "Application")
-        copied = [owner for kind in kinds for owner in find_predecessors(kind, review.pipeline, cluster)]
+        copied = [
+            owner
+            for kind in kinds
+            for owner in find_predecessors(kind, review.pipeline, cluster, review.source)
+        ]
         for owner in (*copied, *(transfer.owner for transfer in review.transfers)):
             fields = ", ".join(field.path for field in list_carried(owner))
             if not fields or syncs_output(owner):

@@ -111,7 +111,7 @@ def _describe_removal(owner: OldOwner) -> str:
             f"cluster {parent} would start it again."
         )
         if parent.kind != APPLICATION_SET:
-            step += " To prevent that, exclude the file there, or remove that object if it is stopped too."
+            step += " If that is stopped too, remove it. Otherwise, exclude the file from its sync."
     elif parent.kind == APPLICATION_SET:
         step = f"Take it out of the generator of {parent}, or delete that if it has no other Application."
     else:

@@ -5,14 +5,16 @@ from collections.abc import Sequence
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cluster.sync_tools.syncers import SyncTools, tool_object
+from gitops_rollout.cluster.sync_tools.syncers import HELM_RELEASE, Syncer, SyncTools, tool_object
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.output.render.flux import PART_LABEL
 from gitops_rollout.passthrough._post_build import PARTS, merge_post_builds
 from gitops_rollout.passthrough.sync_review import list_carried
+from gitops_rollout.source._sync_overlays import find_overlays
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
+from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
 
 _PARTS_BY_FIELD = {
@@ -32,7 +34,9 @@ _OWNERSHIP_LABELS = (
 _SUBSCRIPTIONS = ("notifications.argoproj.io/subscri", "event.toolkit.fluxcd.io/")
 
 
-def find_predecessors(kind: str, pipeline: Pipeline, cluster: ClusterFacts) -> list[Object]:
+def find_predecessors(
+    kind: str, pipeline: Pipeline, cluster: ClusterFacts, source: Source | None = None
+) -> list[Object]:
     """Return the objects that apply the pipeline's source or, once those are removed, its output."""
     tools = SyncTools(
         {tool_object(kind, namespace_of(value), name_of(value)): value for value in cluster.of_kind(kind)}
@@ -51,13 +55,24 @@ def find_predecessors(kind: str, pipeline: Pipeline, cluster: ClusterFacts) -> l
         if syncs_output(syncer.live):
             if syncer.paths_below(pipeline.output.root, pipeline.output.branch):
                 successors.append(syncer.live)
-        elif any(contains(path, folder) for path in paths for folder in folders):
+        elif (source and _is_replaced(syncer, folders, source)) or any(
+            contains(path, folder) for path in paths for folder in folders
+        ):
             inside.append(syncer.live)
         elif has_workload and any(folders_overlap(path, folder) for path in paths for folder in folders):
             above.append(syncer.live)
         elif has_workload and folders:  # its kustomization may include the pipeline's folders
             elsewhere.append(syncer.live)
     return [*inside, *above] or successors or (elsewhere if len(elsewhere) == 1 else [])
+
+
+def _is_replaced(syncer: Syncer, folders: Sequence[str], source: Source) -> bool:
+    """Return whether the source has an overlay for a sync object, or renders it or its HelmRelease."""
+    releases = [syncer.name, *(name for name in syncer.objects or () if name.kind == HELM_RELEASE)]
+    keys = (ObjectKey(name.namespace, name.group, name.kind, name.name) for name in releases)
+    return bool(folders and find_overlays(syncer.live, source.overlays)) or any(
+        map(source.find_rendered_origin, keys)
+    )
 
 
 def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) -> list[Object]:

@@ -109,7 +109,7 @@ def build_installation(  # noqa: PLR0913
         notes.to_do += [edit for monitor in find_monitors(checked) for edit in advise_on_labels(monitor)]
         files |= monitoring
         resources += ["monitoring"] if monitoring else []
-    setups = _plan_sync(pipelines, at_home, tool, cluster, notes)
+    setups = _plan_sync(pipelines, at_home, tool, cluster, notes, source=source)
     files |= {
         name: "---\n".join(emit(value, sort=False) for value in setup.objects)
         for name, (setup, _) in setups.items()
@@ -139,12 +139,14 @@ def _find_applied_resources(source: SourceFiles, pipelines: Sequence[Pipeline], 
     return resources
 
 
-def _plan_sync(
+def _plan_sync(  # noqa: PLR0913
     pipelines: Sequence[Pipeline],
     at_home: Sequence[Pipeline],
     tool: SyncTool | None,
     cluster: ClusterFacts,
     notes: Notes,
+    *,
+    source: SourceFiles | None,
 ) -> dict[str, tuple[SyncSetup, bool]]:
     """Return each pipeline's sync objects by file name, and whether they belong in the service's cluster."""
     synced = [pipeline for pipeline in pipelines if not pipeline.apply]
@@ -158,7 +160,10 @@ def _plan_sync(
     for pipeline in synced:
         # Without a named cluster, pipelines may be environments that define the same workloads.
         is_here = pipeline in at_home and (is_alone or pipeline.cluster is not None)
-        setup = build_sync_setup(tool, pipeline, cluster if is_here else ClusterFacts(), is_alone=is_alone)
+        read = next(iter(read_sources(source, [pipeline])), None) if source and cluster.served else None
+        setup = build_sync_setup(
+            tool, pipeline, cluster if is_here else ClusterFacts(), is_alone=is_alone, source=read
+        )
         name = "sync.yaml" if is_alone else f"sync-{pipeline.name}.yaml"
         setups[name] = setup, is_here
         if setup.model:

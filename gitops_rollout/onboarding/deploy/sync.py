@@ -18,6 +18,7 @@ from gitops_rollout.onboarding.deploy.carried import carry_to_argocd, carry_to_f
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
+from gitops_rollout.source.parsed_source import Source
 
 
 class SyncTool(StrEnum):
@@ -65,10 +66,12 @@ def detect_sync_tool(cluster: ClusterFacts, source_url: str) -> SyncTool | None:
 
 
 def build_sync_setup(
-    tool: SyncTool, pipeline: Pipeline, cluster: ClusterFacts, *, is_alone: bool
+    tool: SyncTool, pipeline: Pipeline, cluster: ClusterFacts, *, is_alone: bool, source: Source | None = None
 ) -> SyncSetup:
     """Return the objects for a pipeline. Unless it `is_alone`, their names include its own."""
-    owners = find_predecessors("Kustomization" if tool is SyncTool.FLUX else "Application", pipeline, cluster)
+    owners = find_predecessors(
+        "Kustomization" if tool is SyncTool.FLUX else "Application", pipeline, cluster, source
+    )
     readers = _find_readers(tool, cluster, pipeline.output.url)
     own_readers = [find_repository(owner, readers) or owner for owner in owners]
     model = next((reader for reader in (*own_readers, *readers) if reader in readers), {})
