@@ -14,7 +14,7 @@ from tests.commits.application import Application
 from tests.commits.node import CONTROLLERS
 from tests.manual.deployment_team import Team
 from tests.manual.guide import follows
-from tests.manual.production import NAMESPACE, SET_UP, install, open_production
+from tests.manual.production import NAMESPACE, SET_UP, finish_install, open_production
 from tests.servers.chart_repositories import PublicRegistry, serve
 from tests.servers.sync_tools import flux
 from tests.servers.sync_tools.objects import reference
@@ -58,7 +58,7 @@ def sync_object(name, path, **spec):
 
 
 def flux_release(registry, tag, version="0.1.0"):
-    values = {"tag": str(tag), "zone": "${ZONE}", "host": "${APP}.${DOMAIN}"}
+    values = {"image": "registry.example.com/llama.cpp:server-1", "tag": str(tag), "zone": "${ZONE}", "host": "${APP}.${DOMAIN}"}
     return {f"{APP}/helmrelease.yaml": remote_release(registry.url, version, "", values=values)}
 
 
@@ -127,7 +127,12 @@ def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(reg
     pods = team.pods()
     others = read_others(team)
 
-    with team.service(install(guide, team, tmp_path)):
+    guide.run(until="adopt --take")
+    assert "Helm is installing" in guide.shell("gitops-rollout adopt --take --from HelmRelease/chat", 3)
+    claim = reference("v1", "PersistentVolumeClaim", NAMESPACE, "weights")
+    team.tool.objects.patch(claim, {"status": {"phase": "Bound"}}, "provisioner", "/status")
+    guide.shell("kubectl --context production -n serving wait helmrelease/chat --for=condition=Ready")
+    with team.service(finish_install(guide, team, tmp_path)):
         guide.run()
     team.run_until("Stable")
     assert guide.shell("git diff --name-only --diff-filter=a HEAD~") == ""

@@ -33,6 +33,10 @@ _OBSTACLES = {
         "It is not in this cluster, or you may not list its kind. Stop it where it runs, without deleting "
         "its objects. Then run: {take_from}"
     ),
+    Obstacle.BUSY: (
+        "Helm is installing or upgrading it, and could still roll it back or uninstall it after a "
+        "suspension. Wait until that has ended, then run: {take}"
+    ),
     Obstacle.CONTENTS_UNKNOWN: "Its list of objects cannot be read. To stop it anyway, run: {take_from}",
     Obstacle.SHARED: (
         "Stopping it would also stop the syncing of {unrelated}. {keep_it}To deploy those through "

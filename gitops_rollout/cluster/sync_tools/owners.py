@@ -22,6 +22,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     PROJECT,
     Syncer,
     SyncTools,
+    conditions_of,
     tool_object,
 )
 from gitops_rollout.output.object_names import ObjectName
@@ -58,6 +59,7 @@ class Obstacle(Enum):
     NAMESAKE = auto()
     LABEL_TRACKING = auto()
     HELD = auto()
+    BUSY = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -261,6 +263,9 @@ def _find_obstacles(
         yield Obstacle.NOT_VISIBLE
     if owner.state is not OwnerState.ACTIVE or owner.syncer is None:
         return
+    states = {condition.get("type"): condition.get("status") for condition in conditions_of(owner.syncer.live)}
+    if owner.name.kind == HELM_RELEASE and states.get("Ready") == "Unknown":
+        yield Obstacle.BUSY
     if owner.syncer.objects is None and not is_accepted:
         yield Obstacle.CONTENTS_UNKNOWN
     if unrelated_objects(owner) and not is_accepted:
