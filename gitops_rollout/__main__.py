@@ -22,7 +22,8 @@ from gitops_rollout.errors import (
 )
 
 DEFAULT_REMEDIES = {
-    BranchProtected.reason: "let the configured identity push the output branch and gitops-rollout/gate/*",
+    BranchProtected.reason: "let the configured identity push the output branch and gitops-rollout/gate/*; "
+    "if commits must be signed, set signing",
     CredentialsRefused.reason: "name a passwordFile, or an SSH key, under credentials in the settings; "
     "to use your own token, add --token-file FILE",
     RemoteUnavailable.reason: "check the URL and the network, then try again; nothing was taken for deleted",

@@ -200,7 +200,15 @@ class PullRequestSync:
             if gate.branch not in unknown and not gate.metadata.has_unknown_kind
         )
         queued = find_queue_commits(refs, self._output_ref.removeprefix("refs/heads/"))
-        return GateSnapshot(self.owner.output, refs.get(self._output_ref), gates, by_branch, latest, queued)
+        return GateSnapshot(
+            self.owner.output,
+            refs.get(self._output_ref),
+            gates,
+            by_branch,
+            latest,
+            queued,
+            refused_branches(self.executor.report),
+        )
 
     def record_verdicts(self, snapshot: GateSnapshot) -> bool:
         """Record the external check verdicts in commit statuses; return whether a pass ran or failed.

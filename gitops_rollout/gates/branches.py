@@ -3,7 +3,8 @@
 Each gate is a branch with one commit on top of the output branch, so gates work without a forge. A branch
 that holds only the service's commit, or "Update branch" merges of it, is rebuilt or deleted with a
 compare-and-swap push. A branch with manual commits is never overwritten. It remains the gate as long as the
-workload's folder on the output branch is unchanged; after that, its replacement gets a numbered name.
+workload's folder on the output branch is unchanged; after that, its replacement gets a numbered name. So does
+the replacement of a branch that the server does not let us force-push.
 
 A parameter named `identity` is the service's Git identity, and `head` is the output branch's head commit.
 """
@@ -97,6 +98,7 @@ def plan_gate_branches(
         # This branch is outdated or unwanted. If it is unedited, it is rebuilt in place or deleted. With
         # manual commits it stays and gets a warning.
         if is_wanted and unedited:
+            remove |= {stale: own[stale]} if stale else {}
             stale = ref
         elif unedited:
             remove[ref] = commit

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BranchProtected, PushRejected
+from gitops_rollout.gates._blocking_branch import describe_blocking_branch
 from gitops_rollout.ports import RefUpdate, Repository
 from gitops_rollout.report.pass_report import Report
 
@@ -22,6 +23,10 @@ class GatePushes:
 
     refusals: dict[str, BranchProtected] = field(default_factory=dict)
     """The server's refusal of each ref that it does not let us change."""
+    _successors: dict[str, str] = field(default_factory=dict)
+    """The new ref of each gate that could not be rebuilt in place."""
+    _remedies: dict[str, str] = field(default_factory=dict)
+    """The remedy for each ref whose name another branch blocks."""
 
     def push(self, output: Repository, updates: Sequence[RefUpdate]) -> set[str]:
         """Push the updates together or, if that fails, in halves. Return the refs that were not updated."""
@@ -30,6 +35,11 @@ class GatePushes:
         try:
             output.push(updates)
         except (PushRejected, BranchProtected) as error:
+            # Branches that may not be deleted pile up, and must not take new gates down with them.
+            new = [update for update in updates if update.old is None]
+            existing = [update for update in updates if update.old is not None]
+            if new and existing:
+                return self.push(output, new) | self.push(output, existing)
             if isinstance(error, BranchProtected) and len(self.refusals) >= _MAX_REFUSALS:
                 self.refusals.update(dict.fromkeys((update.ref for update in updates), error))
                 return {update.ref for update in updates}
@@ -39,12 +49,17 @@ class GatePushes:
         return set()
 
     def add_to(self, report: Report) -> Report:
-        """Return the report with a warning and a failure for each refused branch, named in its `file`."""
-        problems = [
-            Problem(file=ref.removeprefix("refs/heads/"), code=error.reason, message=str(error))
-            for ref, error in self.refusals.items()
-        ]
-        failures = (Failure(Component.FORGE, problem) for problem in problems)
+        """Add a warning for each refused branch, named in `file`, and a failure unless its gate moved."""
+        problems = []
+        failures = []
+        for ref, error in self.refusals.items():
+            problem = Problem(file=ref.removeprefix("refs/heads/"), code=error.reason, message=str(error))
+            if successor := self._successors.get(ref):
+                branch = successor.removeprefix("refs/heads/")
+                problem = replace(problem, message=f"{error}; its gate continues on {branch}")
+            else:
+                failures.append(Failure(Component.FORGE, problem))
+            problems.append(problem)
         return replace(report, warnings=(*report.warnings, *problems), failures=(*report.failures, *failures))
 
     def _push_again(self, output: Repository, update: RefUpdate) -> set[str]:
@@ -57,6 +72,10 @@ class GatePushes:
             self.refusals[update.ref] = error
         else:
             return set()
+        if update.old is None and (remedy := describe_blocking_branch(output, update.ref)):
+            self._remedies[update.ref] = remedy
+            if refusal := self.refusals.get(update.ref):
+                refusal.add_note(remedy)
         return {update.ref}
 
 

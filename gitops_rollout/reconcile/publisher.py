@@ -277,6 +277,7 @@ class Publisher:
         reports: list[WorkloadReport] = []
         updates: list[RefUpdate] = []
         new_gates: list[tuple[str, str | None, NewCommit]] = []  # (ref, its old commit, its new commit)
+        plain_refs: dict[str, str] = {}
         for staged in staged_workloads:
             branches = self._plan_branches(
                 staged, push_result.head, open_gates.get(staged.gate_ref_prefix, {})
@@ -287,6 +288,7 @@ class Publisher:
                 message = add_base_trailer(staged.gate.message, push_result.head)
                 commit = NewCommit((push_result.head,), changes, message, date)
                 new_gates.append((branches.create_ref, branches.expected_commit, commit))
+                plain_refs[branches.create_ref] = staged.gate.desired.ref
             reports.append(_report_with_branch(staged, branches))
         commits = self.output.write_each([commit for _, _, commit in new_gates])
         updates += [
@@ -296,10 +298,14 @@ class Publisher:
         rejected = self._push(updates)
         if self.gate_pushes.refusals and len(rejected) == len(updates) and not any(open_gates.values()):
             raise next(iter(self.gate_pushes.refusals.values()))
-        refused = gate_refs_by_workload(dict.fromkeys(self.gate_pushes.refusals, ""))
+        moved = self._move_refused_gates(updates, plain_refs)
+        refused = gate_refs_by_workload({ref: "" for ref in self.gate_pushes.refusals if ref not in moved})
         for index, (staged, report) in enumerate(zip(staged_workloads, reports, strict=True)):
-            if f"refs/heads/{report.gate_branch}" in rejected:
-                reports[index] = _with_rejected_gate(report)
+            ref = f"refs/heads/{report.gate_branch}"
+            if ref in moved:
+                reports[index] = replace(report, gate_branch=moved[ref].removeprefix("refs/heads/"))
+            elif ref in rejected:
+                reports[index] = _with_rejected_gate(report, self.gate_pushes._remedies.get(ref, ""))
             elif refs := refused.get(staged.gate_ref_prefix):
                 # The note also keeps later passes from skipping the workload, so they try again.
                 note = Problem(
@@ -307,6 +313,25 @@ class Publisher:
                 )
                 reports[index] = replace(report, notes=(*report.notes, note))
         return reports, len(updates)
+
+    def _move_refused_gates(
+        self, updates: Sequence[RefUpdate], plain_refs: Mapping[str, str]
+    ) -> dict[str, str]:
+        """Push the gates whose force-push was refused to new branches. Return the new refs by the old ones.
+
+        The number in a new name comes from the commit, so it revives no earlier pull request with its
+        approvals. The next pass deletes the old branch: doing so now would close its pull request, and hide
+        whether a person has just declined it.
+        """
+        creations = {
+            update.ref: RefUpdate(f"{plain_refs[update.ref]}-{int(update.new[:7], 16)}", None, update.new)
+            for update in updates
+            if update.old and update.new and update.ref in self.gate_pushes.refusals
+        }
+        rejected = self._push(list(creations.values()))
+        moved = {old: creation.ref for old, creation in creations.items() if creation.ref not in rejected}
+        self.gate_pushes._successors.update(moved)
+        return moved
 
     def delete_gate_branches(self, refs: Mapping[str, str]) -> int:
         """Delete the gate branches of removed workloads, and return how many deletions were attempted.
@@ -380,12 +405,9 @@ def gate_refs_by_workload(refs: Mapping[str, str], *, without_groups: bool = Fal
     return by_workload
 
 
-def _with_rejected_gate(report: WorkloadReport) -> WorkloadReport:
+def _with_rejected_gate(report: WorkloadReport, remedy: str) -> WorkloadReport:
     """Return the report without its gate branch, and with a note that the push was rejected."""
-    message = (
-        f"the server rejected {report.gate_branch}: it has moved, it is protected, or its name conflicts "
-        "with another branch"
-    )
+    message = f"the server rejected {report.gate_branch}: {remedy or 'it has moved, or it is protected'}"
     return replace(
         report, gate_branch="", notes=(*report.notes, Problem(code="GATE_NOT_OPENED", message=message))
     )

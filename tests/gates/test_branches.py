@@ -179,6 +179,7 @@ def test_a_foreign_branch_that_blocks_a_gate_is_reported(world: World, name: str
     world.commit({"specs/chat.yaml": serving(image="engine:2")})
     report = world.poll()
     assert "GATE_NOT_OPENED" in codes(report)
+    assert f"rename or delete the branch {name}:" in report.workloads[0].notes[-1].message
     assert report.workloads[0].gate_branch == ""
     gitrepo.point(world.output, name, None)
     world.settle()

@@ -16,7 +16,7 @@ from gitops_rollout.forge.commands.comments import CommentCommand, unanswered_co
 from gitops_rollout.forge.commands.trusted_replies import read_conversation
 from gitops_rollout.forge.isolation import FailureIsolation, raise_error
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
-from gitops_rollout.gates.metadata import GateBranch, GateMetadata
+from gitops_rollout.gates.metadata import GateBranch, GateMetadata, gate_of
 from gitops_rollout.gates.text.pull_request_body import has_closing_note
 from gitops_rollout.ports import Forge
 
@@ -95,13 +95,27 @@ def _gates_to_read(
 
 
 def _closings(forge: Forge, snapshot: GateSnapshot, failures: FailureIsolation) -> Iterator[UserAction]:
-    for gate in snapshot.open_gates:
-        request = snapshot.requests_by_branch.get(gate.branch)
+    for gate, request in _requests_of_open_gates(snapshot):
         # A closing note means that this closing was handled. The pull request may still be closed when the
         # same gate is opened again, and must not decline it a second time.
-        if request is not None and request.state is PullRequestState.CLOSED and not has_closing_note(request):
+        if request.state is PullRequestState.CLOSED and not has_closing_note(request):
             login = None
             with failures.isolate(gate.metadata):
                 login = forge.closed_by(request)
             if login is not None:
                 yield UserAction(request, gate.metadata, login, "decline")
+
+
+def _requests_of_open_gates(snapshot: GateSnapshot) -> Iterator[tuple[GateBranch, PullRequest]]:
+    """Yield each gate's pull request. A gate that has just moved to a new branch still has its old one."""
+    requests = snapshot.requests_by_branch
+    outdated = (requests[branch] for branch in snapshot.refused_branches & requests.keys())
+    former = {
+        (metadata.workload_attempts, metadata.step): request
+        for request in sorted(outdated, key=lambda request: request.number)
+        if (metadata := gate_of(request))
+    }
+    for gate in snapshot.open_gates:
+        step = (gate.metadata.workload_attempts, gate.metadata.step)
+        if request := requests.get(gate.branch) or former.get(step):
+            yield gate, request

@@ -29,6 +29,8 @@ class GateSnapshot:
     """All open pull requests and the recently updated closed ones, from `Forge.latest`."""
     queue_commits: Mapping[int, Sequence[str]] = field(default_factory=dict)
     """The commits that GitHub's merge queue is checking, by pull request number."""
+    refused_branches: frozenset[str] = frozenset()
+    """The outdated gate branches that the pass was not allowed to rebuild or delete."""
 
     @property
     def urls_by_branch(self) -> dict[str, str]:

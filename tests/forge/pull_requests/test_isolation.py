@@ -141,9 +141,9 @@ def test_an_outdated_gate_leaves_the_merge_queue_and_stops_no_other(asked):
             "specs/search.yaml": specs.serving("search", "vllm:2", policy="steps"),
         }
     )
-    (failure,) = asked.poll().failures
-    assert (failure.problem.code, "GH006" in failure.problem.message) == ("BranchProtected", True)
-    assert ("ms-search" in asked.request().branch, hosted.queue) == (True, {})
+    (warning,) = asked.poll().warnings
+    assert (warning.code, "GH006" in warning.message) == ("BranchProtected", True)
+    assert (hosted.requests[1].state, len(asked.requests()), hosted.queue) == ("closed", 2, {})
     assert (asked.poll().failures, len(asked.requests())) == ((), 2)
 
 
