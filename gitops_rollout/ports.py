@@ -311,7 +311,7 @@ class Forge(Protocol):
         ...
 
     def closed_by(self, request: PullRequest) -> str | None:
-        """Return the login of the person who closed it; None if it was us or a bot, or is unknown.
+        """Return the login of the person who closed it; None if `withdraw` or a bot did, or if unknown.
 
         It is also None where the forge shows that deleting the branch closed it.
         """

@@ -466,6 +466,9 @@ class PullRequestSync:
                 "This pull request was reopened, because its gate cannot be declined: "
                 f"{escape_markdown(outcome.message)}.",
             )
+        elif not outcome.pending:
+            note = "This gate cannot be declined, so it gets a new pull request."
+            self.forge.revise(closing.request, with_closing_note(closing.request, note))
 
     @cached_property
     def _failures(self) -> FailureIsolation:

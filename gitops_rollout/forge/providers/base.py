@@ -15,6 +15,9 @@ from gitops_rollout.forge.providers._open_requests import OpenRequests
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi
 from gitops_rollout.forge.providers.issue_comments import int_field, post_comment, user_login
 
+_WITHDRAWN_MARK = "\n\n<!-- closed by gitops-rollout -->"
+"""Tells the service's closing from a person's, who may use the same account. Reopening rewrites the body."""
+
 
 class ForgeClient(ABC):
     def __init__(self, api: ForgeApi, requests_path: str, base: str, *, forks: bool) -> None:
@@ -35,6 +38,13 @@ class ForgeClient(ABC):
 
     def _path(self, request: PullRequest) -> str:
         return f"{self._requests_path}/{request.number}"
+
+    @staticmethod
+    def _withdrawn_body(request: PullRequest) -> str:
+        return request.content.body.removesuffix(_WITHDRAWN_MARK) + _WITHDRAWN_MARK
+
+    def _is_withdrawn(self, request: PullRequest, closer: str) -> bool:
+        return _WITHDRAWN_MARK.strip() in request.content.body and closer == self._own_login
 
     def _with_open_requests(
         self,

@@ -134,9 +134,13 @@ class Gitea(GitHubStyleClient):
         return _parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request("PATCH", self._path(request), {"state": "closed"}, tolerate=(412,))
+        changes = {"state": "closed", "body": self._withdrawn_body(request)}
+        self._api.request("PATCH", self._path(request), changes, tolerate=(412,))
 
     def reopen(self, request: PullRequest) -> bool:
+        # Reopened, it would keep its old head and that head's approvals.
+        if self._branch_head(request) != request.commit:
+            return False
         path = self._path(request)
         return self._api.request("PATCH", path, {"state": "open"}, tolerate=(409, 412, 422)).status < 300
 
@@ -148,7 +152,9 @@ class Gitea(GitHubStyleClient):
             elif at(event, "type") == "delete_branch" and _is_simultaneous(closing, event):
                 closing = None  # Gitea closed it in the name of the user who deleted the branch
         login = user_login(closing)
-        return None if login in ("", self._own_login) else login
+        if login == self._own_login and not self._branch_head(request):
+            return None  # the deletion's event is still to come
+        return None if not login or self._is_withdrawn(request, login) else login
 
     def comments(self, request: PullRequest) -> Sequence[Comment]:
         items = self._api.get(f"{self._repo_path}/issues/{request.number}/comments")
@@ -293,6 +299,10 @@ class Gitea(GitHubStyleClient):
             included = self._forks or at(value, "head", "repo_id") == at(value, "base", "repo_id")
             if included and text(at(value, "base", "ref")) == self._base:
                 yield _parse_request(value)
+
+    def _branch_head(self, request: PullRequest) -> str:
+        branch = self._api.get(f"{self._repo_path}/branches/{quote(request.branch)}", tolerate=(404,))
+        return text(at(branch, "commit", "id"))
 
     def _ensure_label(self, name: str) -> int:
         """Return a label's ID, creating the label if it does not exist."""

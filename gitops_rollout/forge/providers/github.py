@@ -149,7 +149,8 @@ class GitHub(GitHubStyleClient):
         return self._parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request("PATCH", self._path(request), {"state": "closed"}, tolerate=(422,))
+        changes = {"state": "closed", "body": self._withdrawn_body(request)}
+        self._api.request("PATCH", self._path(request), changes, tolerate=(422,))
 
     def reopen(self, request: PullRequest) -> bool:
         # GitHub cannot reopen a pull request whose branch was deleted or force-pushed after it was closed.
@@ -162,7 +163,9 @@ class GitHub(GitHubStyleClient):
         events = sequence(at(data, "repository", "pullRequest", "timelineItems", "nodes"))
         closer = at(events[-1], "actor") if events else None
         login = text(at(closer, "login"))
-        return None if at(closer, "__typename") == "Bot" or login in ("", self._own_login) else login
+        if at(closer, "__typename") == "Bot" or self._is_withdrawn(request, login):
+            return None
+        return login or None
 
     def comments(self, request: PullRequest) -> Sequence[Comment]:
         items = self._api.pages(f"{self._repo_path}/issues/{request.number}/comments")

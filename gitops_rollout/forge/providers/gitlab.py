@@ -124,7 +124,8 @@ class GitLab(ForgeClient):
         return _parse_request(mapping(self._api.get(path)))
 
     def withdraw(self, request: PullRequest) -> None:
-        self._api.request("PUT", self._path(request), {"state_event": "close"})
+        body = _escape_quick_actions(self._withdrawn_body(request))
+        self._api.request("PUT", self._path(request), {"state_event": "close", "description": body})
 
     def reopen(self, request: PullRequest) -> bool:
         path, refusals = self._path(request), (400, 409, 422)
@@ -134,7 +135,7 @@ class GitLab(ForgeClient):
     def closed_by(self, request: PullRequest) -> str | None:
         closer = mapping(at(self._api.get(self._path(request)), "closed_by"))
         name = text(closer.get("username"))
-        if name in ("", self._own_login):
+        if not name or self._is_withdrawn(request, name):
             return None
         # A user who is hidden or deleted counts as a person.
         user = self._api.get(f"/api/v4/users/{int_field(closer, 'id')}", tolerate=(403, 404))

@@ -123,7 +123,10 @@ class PullRequestPlanner:
             yield from [Merge(request)] if request.commit == open_gate.commit else []
 
     def _plan_former_gate(self, request: PullRequest, gate: GateMetadata) -> Iterator[PullRequestAction]:
-        """Close a pull request whose gate no longer exists, and add a note on what became of it."""
+        """Close a pull request whose gate no longer exists, and add a note on what became of it.
+
+        If the gate returns, the note shows that no person has declined it.
+        """
         if request.state is PullRequestState.OPEN:
             yield Withdraw(request)
         successor = next((other for other in self.recent_requests if _is_successor(other, request)), None)
@@ -134,9 +137,14 @@ class PullRequestPlanner:
         if successor is not None:
             relation = "Merged. The next gate is" if merged else "Replaced by"
             yield Revise(request, with_closing_note(request, f"{relation} #{successor.number}."))
-        elif all(open_gate.metadata.key != gate.key for open_gate in self.open_gates):
-            # The workload has no open gate. If it had one, the note would wait for that gate's pull request.
+        elif not self._awaits_successor(gate):
             yield Revise(request, with_closing_note(request, "This gate is no longer needed."))
+
+    def _awaits_successor(self, former: GateMetadata) -> bool:
+        """Check whether the workload has a gate whose pull request is still to be opened."""
+        branches = (gate.branch for gate in self.open_gates if gate.metadata.key == former.key)
+        requests = map(self.requests_by_branch.get, branches)
+        return any(request is None or request.state is not PullRequestState.OPEN for request in requests)
 
     def _build_content(
         self,
