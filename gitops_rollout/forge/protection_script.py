@@ -16,7 +16,8 @@ _HEADER = """#!/bin/sh
 #   ADMIN_TOKEN=... sh protect-branch.sh
 #
 # ADMIN_TOKEN  a token of an administrator of the repository
-# APPROVALS    approvals that a gate needs (1); with 0, automatic gates merge unattended
+# APPROVALS    approvals that a gate needs (1); with 0, automatic gates merge unattended.
+#              Use 0 if you work alone with your own token: you cannot review its pull requests
 # CA_FILE      the forge's certificate authority, if it is a private one
 """
 _ACCOUNT_HELP = "# ACCOUNT      the service's account (gitops-rollout)\n"
@@ -75,8 +76,9 @@ elif api "$API/approval_rules" --data "$RULE" >/dev/null; then
     "reset_approvals_on_push": true, "merge_requests_disable_committers_approval": true,
     "disable_overriding_approvers_per_merge_request": true}' >/dev/null
 else
-  echo "Only maintainers may push now, but GitLab refused the approval rule. Remove any other" >&2
-  echo "rule for all members, or set forge.independentApproval instead." >&2
+  echo "Only maintainers may push now, but GitLab refused the approval rule. A project can have only" >&2
+  echo "one rule for all members. If yours has one, keep it, and add $BRANCH to its branches." >&2
+  echo "Or set forge.independentApproval." >&2
   exit 0
 fi
 """

@@ -23,7 +23,7 @@ from functools import cached_property
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeSettings
+from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
 from gitops_rollout.forge._idle_gates import IdleGates
@@ -208,6 +208,7 @@ class PullRequestSync:
             latest,
             queued,
             refused_branches(self.executor.report),
+            number_sign="!" if self.settings.kind is ForgeKind.GITLAB else "#",
         )
 
     def record_verdicts(self, snapshot: GateSnapshot) -> bool:
@@ -369,6 +370,7 @@ class PullRequestSync:
             frozenset(
                 request.number for request in snapshot.recent_requests if is_paused(_text_write(request))
             ),
+            snapshot.number_sign,
         )
 
     def _is_held(self, action: PullRequestAction, snapshot: GateSnapshot) -> bool:

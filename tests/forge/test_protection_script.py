@@ -175,3 +175,10 @@ def test_on_github_nothing_is_written_that_locks_the_service_out(tmp_path, app_i
     done, writes = run_with_gh(tmp_path, app_id, answers)
     assert (done.returncode, writes) == (1, [])
     assert remedy in done.stderr
+
+
+@pytest.mark.parametrize("ground", ["gitlab"], indirect=True)
+def test_on_gitlab_the_teams_rule_for_all_members_is_to_be_kept(ground, tmp_path):
+    ground.server.approval_rules = [{"id": 90, "name": "All Members", "rule_type": "any_approver"}]
+    done = run(protection_script(ground.terms, "rollouts", None), tmp_path, ADMIN_TOKEN=fake_testbeds.TOKEN)
+    assert "keep it, and add rollouts to its branches" in done.stderr

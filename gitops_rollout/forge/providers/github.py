@@ -385,7 +385,7 @@ class GitHub(GitHubStyleClient):
         path = "/graphql" if is_cloud(self._api.url) else "/api/graphql"
         response = self._api.request("POST", path, {"query": query, "variables": variables}).value
         for error in sequence(at(response, "errors")):
-            if text(at(error, "type")) == "RATE_LIMITED":
+            if text(at(error, "type")) in ("RATE_LIMITED", "RATE_LIMIT"):
                 raise ForgeUnavailable("it limits our requests: the GraphQL quota is used up")
             raise ForgeRefused(self._api.sanitize(at(error, "message")))
         return at(response, "data")

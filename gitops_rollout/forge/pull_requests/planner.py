@@ -77,6 +77,7 @@ class PullRequestPlanner:
     """The web URL of the source repository, for links to commits; empty if unknown."""
     uneditable: frozenset[int] = frozenset()
     """The pull requests whose text cannot be changed for now. That alone does not keep them from merging."""
+    number_sign: str = "#"
 
     def plan_actions(self) -> Iterator[PullRequestAction]:
         """Yield the necessary actions; none if every pull request is up to date."""
@@ -136,7 +137,9 @@ class PullRequestPlanner:
             return
         if successor is not None:
             relation = "Merged. The next gate is" if merged else "Replaced by"
-            yield Revise(request, with_closing_note(request, f"{relation} #{successor.number}."))
+            yield Revise(
+                request, with_closing_note(request, f"{relation} {self.number_sign}{successor.number}.")
+            )
         elif not self._awaits_successor(gate):
             yield Revise(request, with_closing_note(request, "This gate is no longer needed."))
 
@@ -154,7 +157,9 @@ class PullRequestPlanner:
         awaiting_commits: tuple[str, ...],
     ) -> PullRequestContent:
         """Build a pull request's text. Its reviewers are those not yet requested, and none for a draft."""
-        rendered = render_pull_request(open_gate, previous_number, self.source_url, awaiting_commits)
+        rendered = render_pull_request(
+            open_gate, previous_number, self.source_url, awaiting_commits, self.number_sign
+        )
         unrequested = frozenset() if open_gate.draft else self.reviewers - record.requested
         record = ReviewerRecord(record.requested | unrequested, record.refused & self.reviewers)
         return replace(rendered, body=record.write(rendered.body), labels=self.labels, reviewers=unrequested)

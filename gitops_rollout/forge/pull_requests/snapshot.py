@@ -31,6 +31,8 @@ class GateSnapshot:
     """The commits that GitHub's merge queue is checking, by pull request number."""
     refused_branches: frozenset[str] = frozenset()
     """The outdated gate branches that the pass was not allowed to rebuild or delete."""
+    number_sign: str = "#"
+    """Makes a number link to a pull request. On GitLab, `#` would name an issue."""
 
     @property
     def urls_by_branch(self) -> dict[str, str]:

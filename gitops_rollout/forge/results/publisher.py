@@ -102,7 +102,7 @@ class ResultComments:
                 obstacle = wording.identify_start_error(trouble.blocked_pod.start_error)
             tree = str(self.output.tree(snapshot.head or "", location.folder))
             if (last := last_gates[key, rollout.attempt]) != rollout.number:
-                update = _refer_to(rollout, last)
+                update = _refer_to(rollout, f"{snapshot.number_sign}{last}")
             elif (tree, obstacle) != (rollout.tree, rollout.obstacle):
                 lineage = Lineage(location, snapshot.head)
                 attempts = follow_attempt(lineage, rollout.attempt)
@@ -115,7 +115,7 @@ class ResultComments:
                 )
                 for earlier, later in pairwise(attempts):
                     if earlier.is_postponed and (number := last_gates.get((key, later.last.attempt))):
-                        update = _refer_to(rollout, number)
+                        update = _refer_to(rollout, f"{snapshot.number_sign}{number}")
             else:
                 continue
             if update.rollout.text == rollout.text:
@@ -163,10 +163,8 @@ def _watch_gates(watched: dict[str, WatchedRollout], snapshot: GateSnapshot) -> 
             del watched[name]
 
 
-def _refer_to(rollout: WatchedRollout, number: int) -> _Update:
-    text = (
-        rollout.text and f"The rollout of {rollout.key.namespace}/{rollout.key.name} continued in #{number}."
-    )
+def _refer_to(rollout: WatchedRollout, link: str) -> _Update:
+    text = rollout.text and f"The rollout of {rollout.key.namespace}/{rollout.key.name} continued in {link}."
     return _Update(replace(rollout, text=text, is_final=True))
 
 

@@ -57,7 +57,11 @@ _CLOSING_NOTE = re.compile(r"\A> \*\*.*\*\*\n\n")
 
 
 def render_pull_request(
-    gate: GateBranch, previous_number: int, source_url: str = "", awaiting_commits: tuple[str, ...] = ()
+    gate: GateBranch,
+    previous_number: int,
+    source_url: str = "",
+    awaiting_commits: tuple[str, ...] = (),
+    number_sign: str = "#",
 ) -> PullRequestContent:
     """Build the title and body of a gate's pull request.
 
@@ -81,7 +85,7 @@ def render_pull_request(
     if gate.edited:
         text = f"{_EDITED_WARNING}\n\n{text}"
     if previous_number:
-        text += f"\n\nPrevious gate: #{previous_number}."
+        text += f"\n\nPrevious gate: {number_sign}{previous_number}."
         hidden_trailers.append(f"Rollout-Follows: {previous_number}")
     if gate.commit not in awaiting_commits and any(
         state in AWAITING_VERDICT for _, state in gate.metadata.checks

@@ -7,8 +7,10 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
+from gitops_rollout.errors import ForgeUnavailable
 from gitops_rollout.forge.providers.github import api_url, rest_prefix
 from tests.forge.support.fake_testbeds import GitHubTestbed, on_github
+from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.testbed import MEL, OUTPUT
 
 GATE = "gitops-rollout/gate/serving/ms-chat/1-25pct-0a1b2c3d"
@@ -96,3 +98,11 @@ def test_old_open_pull_request_is_listed_despite_many_newer_closed_ones(github: 
 )
 def test_api_url_is_derived_for_each_github_edition(server: str, url: str) -> None:
     assert f"{api_url(server)}{rest_prefix(api_url(server))}/repos" == url
+
+
+@pytest.mark.parametrize("ground", ["github"], indirect=True)
+@pytest.mark.parametrize("error", ["RATE_LIMITED", "RATE_LIMIT"])
+def test_a_used_up_graphql_quota_is_an_outage(ground, error):
+    ground.speaker.instead = [ApiResponse({"errors": [{"type": error, "message": "Too many"}]})]
+    with pytest.raises(ForgeUnavailable):
+        ground.forge.own_login()

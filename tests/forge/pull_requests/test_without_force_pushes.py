@@ -48,6 +48,8 @@ def test_branches_that_cannot_be_deleted_stay_closed_and_block_no_gate(asked, mo
     asked.on.merge(MEL, asked.request().number)
     asked.poll()
     assert (image(asked), asked.request().number) == ("vllm:2", 4)
+    assert "Previous gate: !3." in asked.request().content.body
+    assert "Replaced by !2." in asked.on.hosted.requests[1].body
 
 
 @pytest.mark.parametrize("ground", ["gitea"], indirect=True)

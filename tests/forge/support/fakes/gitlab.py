@@ -116,6 +116,8 @@ class FakeGitLab:
 
     def save_approval_rule(self, ask: ApiRequest) -> ApiResponse:
         rules, body = self.premium_rules(), dict(ask.body)
+        if "rule" not in ask.names and any(rule.get("rule_type") == "any_approver" for rule in rules):
+            raise Refused(400, {"message": "only one rule may cover all members"})
         wanted = body.pop("protected_branch_ids")
         branches = [branch for branch in self.protected_branches if branch["id"] in wanted]
         rule = {"id": ask.names.get("rule") or self.hosted.next(), **body, "protected_branches": branches}
