@@ -390,7 +390,7 @@ class Forge(Protocol):
         """Merge exactly `request.commit`, without bypassing branch protection.
 
         Returns "" on success, or else the requirement that is still unmet, such as a check or a review.
-        Raises ForgeChanged if the head has moved.
+        That is a `MergeWait` if it needs no repair. Raises ForgeChanged if the head has moved.
         """
         ...
 

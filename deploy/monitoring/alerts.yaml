@@ -63,7 +63,7 @@ spec:
       labels: {severity: warning}
       annotations:
         summary: "{{ $labels.namespace }}/{{ $labels.workload }}: {{ $labels.reason }}"
-        description: Its spec or policy is refused, its record is unusable, a gateway policy does not cover its route, a new pod cannot start, or its rollout needs an unplanned merge. Its pods keep running. Run `gitops-rollout explain {{ $labels.reason }}`.
+        description: Its spec or policy is refused, its record is unusable, a gateway policy does not cover its route, a new pod cannot start, or its rollout needs an unplanned merge or is refused one. Its pods keep running. Run `gitops-rollout explain {{ $labels.reason }}`.
     - alert: RolloutStuck
       expr: rollout_state{state="ProgressDeadlineExceeded"} == 1 or rollout_rollback_stuck{cause!="abort"} == 1
       for: 5m

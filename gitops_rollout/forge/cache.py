@@ -8,11 +8,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from secrets import token_hex
 
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, parse_time
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.files import CacheFile
+from gitops_rollout.forge._merge_refusals import MergeAttempts
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.pass_report import Report, WorkloadReport
 
 _SETTLE_SECONDS = 2.0
 """Update times have one-second resolution, so a later comment in the same second does not change them.
@@ -56,6 +58,7 @@ class _Stored:
     refused: dict[str, tuple[float, str]] = field(default_factory=dict)
     rollouts: dict[str, WatchedRollout] = field(default_factory=dict)
     idle: dict[int, tuple[str, float]] = field(default_factory=dict)
+    merges: dict[str, MergeAttempts] = field(default_factory=dict)
 
 
 @dataclass
@@ -80,6 +83,8 @@ class ForgeCache:
     rollouts: dict[str, WatchedRollout] = field(default_factory=dict)
     idle: dict[int, tuple[str, float]] = field(default_factory=dict)
     """By pull request number: the version at which its gate became idle, or "", and its last poll (Unix)."""
+    merges: dict[str, MergeAttempts] = field(default_factory=dict)
+    """By the branch of each automatic gate that could not be merged yet."""
     salt: str = field(default_factory=token_hex, init=False, compare=False)
     """Varies the order of the gates that were never polled. A CI job starts each run with an empty cache."""
 
@@ -100,6 +105,7 @@ class ForgeCache:
             stored.refused,
             stored.rollouts,
             stored.idle,
+            stored.merges,
         )
 
     def is_up_to_date(self, request: PullRequest) -> bool:
@@ -129,12 +135,16 @@ class ForgeCache:
         )
 
     def add_links(self, report: Report) -> Report:
-        """Return the report with the pull request URL of each workload's open gate filled in."""
-        workloads = (
-            replace(workload, pull_request_url=self.urls_by_branch.get(workload.gate_branch, ""))
-            for workload in report.workloads
-        )
-        return replace(report, workloads=tuple(workloads))
+        """Return the report with the pull request URL of each open gate, and any refusal to merge."""
+        return replace(report, workloads=tuple(map(self._with_pull_request, report.workloads)))
+
+    def _with_pull_request(self, workload: WorkloadReport) -> WorkloadReport:
+        url = self.urls_by_branch.get(workload.gate_branch, "")
+        notes = workload.notes
+        if (attempts := self.merges.get(workload.gate_branch)) and attempts.refusal:
+            message = f"the forge refuses to merge {url}: {attempts.refusal}"
+            notes += (Problem(code="MERGE_REFUSED", message=message),)
+        return replace(workload, pull_request_url=url, notes=notes)
 
     def write(self) -> None:
         """Write the cache file. A failure is ignored: the next pass then reads from the forge again."""
@@ -148,5 +158,6 @@ class ForgeCache:
             refused=self.refused_writes,
             rollouts=self.rollouts,
             idle=self.idle,
+            merges=self.merges,
         )
         CacheFile(self.path, _Stored).save(stored)

@@ -27,6 +27,7 @@ from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
 from gitops_rollout.forge._idle_gates import IdleGates
+from gitops_rollout.forge._merge_refusals import MergeAttempts
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.executor import PROMOTE, CommandExecutor, CommandOutcome
 from gitops_rollout.forge.commands.handler import CommentCommandHandler
@@ -57,6 +58,9 @@ from gitops_rollout.rollout.state.inputs import CommandKind
 
 _REMINDER_MARK = "<!-- reminded -->"
 _REMINDER_ADVICE = "Its pods and GPUs stay allocated until you merge it or comment `/rollout abort`."
+_REFUSAL_MARK = "<!-- merge refused -->"
+_REFUSAL_GRACE_SECONDS = 300
+"""A required check may only be running, so a younger refusal gets no comment."""
 _MAX_ROUNDS = 6
 """Commands change the gates, and new pull requests must be linked from old ones, so one round is too few."""
 _MAX_LOOKUPS = 100
@@ -108,6 +112,7 @@ class PullRequestSync:
                 if not (changed or self._advance(snapshot)):
                     break
             self._publish_statuses(snapshot)
+            self._announce_refusals(snapshot, now)
             if self.settings.remind_after and not self._is_stale(snapshot):
                 self.remind(snapshot, now - timedelta(seconds=self.settings.remind_after))
             self._publish_results(snapshot, now)
@@ -411,8 +416,7 @@ class PullRequestSync:
         """Apply one planned action; return whether it changed anything."""
         match action:
             case Merge(request):
-                # `merge` returns the reason why it could not merge, or "" on success.
-                return not self.executor.merge(request, snapshot.open_gate_of(request))
+                return self._merge(request, snapshot)
             case Propose(branch, content):
                 self._propose(branch, content)
             case Reopen(request, content) if self.forge.reopen(request):
@@ -425,6 +429,47 @@ class PullRequestSync:
             case Withdraw(request):
                 self.forge.withdraw(request)
         return True
+
+    def _merge(self, request: PullRequest, snapshot: GateSnapshot) -> bool:
+        """Merge an automatic gate, or record why not. Return whether it is merged."""
+        try:
+            reason = self.executor.merge(request, snapshot.open_gate_of(request))
+        except ForgeRefused as error:
+            self._record_attempt(request, str(error))
+            raise
+        self._record_attempt(request, reason)
+        return not reason
+
+    def _record_attempt(self, request: PullRequest, reason: str) -> None:
+        attempts = self.cache.merges.get(request.branch)
+        if attempts is None or attempts.commit != request.commit:
+            attempts = MergeAttempts(request.commit)
+        self.cache.merges[request.branch] = attempts.after(reason, self._handler.now.timestamp())
+
+    def _announce_refusals(self, snapshot: GateSnapshot, now: datetime) -> None:
+        """Forget the refusals of former gates, and keep one comment on each gate with a lasting one."""
+        ready = {(gate.branch, gate.commit): request for gate, request in snapshot.ready_gates()}
+        for branch, attempts in list(self.cache.merges.items()):
+            if (request := ready.get((branch, attempts.commit))) is None:
+                del self.cache.merges[branch]
+                continue
+            name = f"the comment on {request.url}"
+            is_lasting = (
+                attempts.refusal and now.timestamp() - attempts.refused_since >= _REFUSAL_GRACE_SECONDS
+            )
+            if is_lasting and not attempts.is_announced and not self._failures.is_paused(name):
+                with self._failures.cosmetic(name):
+                    self._post_refusal(request, attempts.refusal)
+                    self.cache.merges[branch] = replace(attempts, is_announced=True)
+
+    def _post_refusal(self, request: PullRequest, refusal: str) -> None:
+        text = (
+            f"This gate is automatic, but the forge refuses to merge it: {escape_markdown(refusal)}. "
+            f"`gitops-rollout doctor` names the rules that gates may not meet.\n\n{_REFUSAL_MARK}"
+        )
+        ours = (comment for comment in self.forge.comments(request) if comment.ours)
+        earlier = next((comment for comment in ours if _REFUSAL_MARK in comment.body), None)
+        self.forge.comment(request, text, earlier)
 
     def _propose(self, branch: str, content: PullRequestContent) -> None:
         request = self._reviewers.propose(branch, replace(content, labels=frozenset()))

@@ -229,6 +229,8 @@ def _open_gate(report: WorkloadReport, reason: str) -> Iterator[Diagnosis]:
     if report.gate is not None and report.gate_branch and reason != Reason.PASS_DUE:
         number = re.search(r"\d+$", report.pull_request_url)
         gate = f"pull request {number[0]}" if number else _describe_gate(report, report.gate.step)
+        if report._is_merge_refused:
+            yield Diagnosis(Health.WARNING, f"the forge refuses to merge {gate}")
         if reason == Reason.ROLLING_BACK:
             yield Diagnosis(Health.WARNING, f"returning to stable; approve {gate if number else 'its gate'}")
         need = "deletion needs approval" if reason == Reason.WITHDRAWING else "needs approval"

@@ -83,13 +83,17 @@ class WorkloadReport(Progress):
         return any(problem.code == "OPT_OUT_HELD" for problem in self.problems)
 
     @property
+    def _is_merge_refused(self) -> bool:
+        return any(note.code == "MERGE_REFUSED" for note in self.notes)
+
+    @property
     def doubts(self) -> tuple[Problem, ...]:
         """Return the warnings that say why a rollout does not go on by itself, as its policy would let it."""
         codes: tuple[str, ...] = ()
         if self.hold is not None and self.hold.kind is HoldKind.SPEC_REFUSED:
             codes = ("DELETION_HELD", "KEPT")
         elif self.gate_branch:
-            codes = (*MERGE_REASONS, "VECTORS_CHANGED", "ANSWERS_CHANGED")
+            codes = (*MERGE_REASONS, "VECTORS_CHANGED", "ANSWERS_CHANGED", "MERGE_REFUSED")
         return tuple(note for note in self.notes if note.code in codes)
 
     @property

@@ -272,7 +272,9 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
     display = _choose_display(report, reason)
     gate = report.gate.step if report.gate else ""
     template, missing_proof = display.message, describe_unproven(report)
-    if reason == Reason.WAITING_FOR_GATE and gate == COMPLETE:
+    if reason == Reason.WAITING_FOR_GATE and report._is_merge_refused:
+        template = "the forge refuses to merge step {gate} of {offered}"
+    elif reason == Reason.WAITING_FOR_GATE and gate == COMPLETE:
         template = "all replicas are set to {offered}; it becomes stable when you confirm that they run it"
     elif reason == Reason.SOAKING and gate == COMPLETE and state.cleans_up_at_deadline:
         template = "{offered} serves all traffic, and becomes stable when the old pods have had time to stop"
@@ -469,6 +471,9 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
     what = f"gate {report.gate.step}"
     if not report.gate_branch:
         return Wait(what, SERVICE, "the next pass opens it", f"gitops-rollout once{options}")
+    if report._is_merge_refused:
+        how = "meet the rule in the warning, or exempt the output branch from it"
+        return Wait("the forge to allow the merge", "an administrator of the repository", how)
     approve = f"gitops-rollout gate approve {workload_ref(report.key)}{options}"
     until = report.look_again if _gate_passes_at_deadline(report) else None
     deadline_hint = f" (it continues automatically at {format_timestamp(until)})" if until is not None else ""

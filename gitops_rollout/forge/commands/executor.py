@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import Refused, RolloutError, UnknownWorkload
+from gitops_rollout.forge._merge_refusals import MergeWait
 from gitops_rollout.forge.commands.comments import MERGED
 from gitops_rollout.forge.commands.scanner import UserAction
 from gitops_rollout.forge.commands.syntax import ParsedCommand, command_line, parse_command
@@ -101,7 +102,7 @@ class CommandExecutor:
         status_blocker = (
             self.statuses.merge_blocker(open_gate, request) if self.statuses and open_gate else ""
         )
-        if blocker := status_blocker or self.forge.merge(request):
+        if blocker := MergeWait(status_blocker) or self.forge.merge(request):
             return blocker
         try:
             self._run_pass({})

@@ -27,6 +27,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
+from gitops_rollout.forge._merge_refusals import MergeWait
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import GitHubStyleClient, current_request, parse_pull
@@ -243,7 +244,7 @@ class Gitea(GitHubStyleClient):
             if "try again later" not in blocker:
                 return blocker
             time.sleep(_MERGE_PAUSE)
-        return "Gitea is still checking it, or it conflicts with the branch"
+        return MergeWait("Gitea is still checking it, or it conflicts with the branch")
 
     def may_write(self, login: str) -> bool:
         path = f"{self._repo_path}/collaborators/{quote(login, safe='')}/permission"
@@ -326,7 +327,7 @@ class Gitea(GitHubStyleClient):
         rules = self._branch()
         required = int_field(rules, "required_approvals")
         if required and (approved := len(self.approvals(request))) < required:
-            return f"it has {approved} of {required} required approvals"
+            return MergeWait(f"it has {approved} of {required} required approvals")
         if rules.get("enable_status_check") is not True:
             return ""
         items = map(mapping, self._api.pages(f"{self._repo_path}/statuses/{request.commit}"))

@@ -30,6 +30,7 @@ from gitops_rollout.api.pull_request import (
     ReviewApproval,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
+from gitops_rollout.forge._merge_refusals import InQueue, JoinedQueue, MergeWait
 from gitops_rollout.forge.providers import github_graphql as queries
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
@@ -43,12 +44,12 @@ _MAX_STATUS_CHARS = 140
 _BYPASS_MODES = ("always", "exempt")
 _RULES_THAT_STOP_PUSHES = ("pull_request", "required_status_checks", "merge_queue", "update")
 _MERGE_STATE_BLOCKERS = {
-    "BEHIND": "the branch is behind, and the rules want it up to date",
+    "BEHIND": MergeWait("the branch is behind, and the rules want it up to date"),
     "DIRTY": "it conflicts with the branch",
-    "UNKNOWN": "GitHub is still checking whether it can be merged",
+    "UNKNOWN": MergeWait("GitHub is still checking whether it can be merged"),
 }
 _REVIEW_BLOCKERS = {
-    "REVIEW_REQUIRED": "a review is required",
+    "REVIEW_REQUIRED": MergeWait("a review is required"),
     "CHANGES_REQUESTED": "a reviewer wants changes",
 }
 
@@ -251,6 +252,9 @@ class GitHub(GitHubStyleClient):
             return self._enqueue(request, pull)
         if blocker := _merge_blocker(pull):
             if pull.get("mergeStateStatus") == "BLOCKED":
+                # Under a ruleset, `reviewDecision` may be empty although a review is missing.
+                if not pull.get("reviewDecision") and self.requires_review(request):
+                    blocker = blocker if self.approvals(request) else _REVIEW_BLOCKERS["REVIEW_REQUIRED"]
                 blockers[path] = (request.updated, blocker)
             return blocker
         payload = {"sha": request.commit, "merge_method": _merge_method(mapping(settings))}
@@ -379,7 +383,8 @@ class GitHub(GitHubStyleClient):
                 self._graphql(queries.ENQUEUE, id=text(pull.get("id")), head=request.commit)
             except ForgeRefused as error:
                 return _merge_blocker(pull) or str(error)
-        return "it is in the merge queue"
+            return JoinedQueue("it is in the merge queue")
+        return InQueue("it is in the merge queue")
 
     def _graphql(self, query: str, **variables: str | int) -> Json:
         path = "/graphql" if is_cloud(self._api.url) else "/api/graphql"
@@ -410,9 +415,11 @@ def _dismissed_reviewers(reviews: Iterable[Json], request: PullRequest) -> froze
 def _merge_blocker(pull: Object) -> str:
     """Return the reason why a pull request cannot be merged yet, or ""."""
     if pull.get("isDraft") is True:
-        return "it is a draft"
+        return MergeWait("it is a draft")
     if pull.get("mergeStateStatus") == "BLOCKED":
-        return _REVIEW_BLOCKERS.get(text(pull.get("reviewDecision")), "a required check has not passed")
+        return _REVIEW_BLOCKERS.get(
+            text(pull.get("reviewDecision")), "a required check or another rule has not passed"
+        )
     return _MERGE_STATE_BLOCKERS.get(text(pull.get("mergeStateStatus")), "")
 
 

@@ -30,6 +30,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
+from gitops_rollout.forge._merge_refusals import InQueue, JoinedQueue, MergeWait
 from gitops_rollout.forge.providers import permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import ForgeClient, current_request, first_merged
@@ -47,19 +48,19 @@ _STATES = {"merged": PullRequestState.MERGED, "closed": PullRequestState.CLOSED}
 _OUTCOMES = {CommitState.PENDING: "pending", CommitState.SUCCESS: "success", CommitState.FAILURE: "failed"}
 _MERGEABLE_STATUSES = ("", "mergeable")
 _MERGE_BLOCKERS = {
-    "approvals_syncing": "GitLab is still checking its approvals",
-    "checking": "GitLab is still checking whether it can be merged",
+    "approvals_syncing": MergeWait("GitLab is still checking its approvals"),
+    "checking": MergeWait("GitLab is still checking whether it can be merged"),
     "ci_must_pass": "its pipeline has not passed",
-    "ci_still_running": "its pipeline is running",
+    "ci_still_running": MergeWait("its pipeline is running"),
     "conflict": "it conflicts with the branch",
     "discussions_not_resolved": "a thread is not resolved",
-    "draft_status": "it is a draft",
-    "need_rebase": "the branch is behind, and the project wants it up to date",
-    "not_approved": "an approval is missing",
-    "preparing": "GitLab is still checking whether it can be merged",
+    "draft_status": MergeWait("it is a draft"),
+    "need_rebase": MergeWait("the branch is behind, and the project wants it up to date"),
+    "not_approved": MergeWait("an approval is missing"),
+    "preparing": MergeWait("GitLab is still checking whether it can be merged"),
     "requested_changes": "a reviewer wants changes",
     "status_checks_must_pass": "an external status check has not passed",
-    "unchecked": "GitLab is still checking whether it can be merged",
+    "unchecked": MergeWait("GitLab is still checking whether it can be merged"),
 }
 _PRIVATE_MAIL = re.compile(r"\d+-([\w.-]+)@users\.noreply\.")
 _QUICK_ACTION = re.compile(r"^/", re.MULTILINE)
@@ -316,7 +317,8 @@ class GitLab(ForgeClient):
             response = self._api.request("POST", train, payload, tolerate=(400,))
             if response.status == 400:
                 return self._error_message(response.value)
-        return "it is on the merge train"
+            return JoinedQueue("it is on the merge train")
+        return InQueue("it is on the merge train")
 
     def _find_user(self, login: str) -> Object:
         """Find a user by login; return an empty object if there is none."""
