@@ -415,6 +415,10 @@ class Forge(Protocol):
         """
         ...
 
+    def token_expiry(self) -> datetime | None:
+        """Return when our token expires; None if it does not, is renewed for us, or the forge hides it."""
+        ...
+
     def branch_rules(self) -> BranchRules:
         """Read the rules that apply to the branch, or that will once it exists."""
         ...

@@ -43,6 +43,12 @@ spec:
       annotations:
         summary: The settings of gitops-rollout are refused
         description: The previous settings stay in effect, but a restart would fail. The log names the error.
+    - alert: RolloutTokenExpires
+      expr: rollout_token_expiry_timestamp_seconds - time() < 7 * 86400
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pipeline }}: the token of the {{ $labels.credential }} expires within a week"
+        description: Replace it. Without it, no rollout advances, and a rollback may not be pushed.
     - alert: RolloutNothingServes
       expr: rollout_outage == 1
       for: 2m

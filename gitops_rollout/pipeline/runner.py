@@ -28,6 +28,7 @@ from gitops_rollout.errors import (
     RemoteUnavailable,
     RolloutError,
 )
+from gitops_rollout.forge._token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
 from gitops_rollout.net.progress import report_progress
@@ -75,7 +76,7 @@ class PipelineRunner(PipelineParts):
             report = self._sync_gate_pull_requests(report, now)
             report = self._publish_status(report, now)
             report = self._comment_on_source_pull_requests(report, now)
-        report = report if commands else self._with_settings_problems(report)
+        report = report if commands else self._with_token_expiries(self._with_settings_problems(report), now)
         return self._failure_record.record_pass(self._with_cluster_failures(report), now)
 
     def reconcile_and_apply(self, now: datetime, commands: Commands) -> Report:
@@ -271,6 +272,10 @@ class PipelineRunner(PipelineParts):
             self.pipeline.previews, partial(self.preview_commit, now), report.output_commit
         ) as previews:
             return _with_warnings(report, previews.publish(report))
+
+    def _with_token_expiries(self, report: Report, now: datetime) -> Report:
+        expiries = read_token_expiries(self.pipeline, self._connect_output_forge)
+        return _with_warnings(replace(report, token_expiries=expiries), warn_of_expiries(expiries, now))
 
     # Errors of a pass. If the pass carries out commands, its error goes only to the user who gave them.
 

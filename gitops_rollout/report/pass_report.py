@@ -194,6 +194,8 @@ class Report:
     """The result of applying the output to the cluster; None if this pipeline does not apply it."""
     failures: tuple[Failure, ...] = ()
     """Failures of the systems that the pass depends on. Use `failures_of` for the complete list."""
+    token_expiries: Mapping[str, datetime] = field(default_factory=dict)
+    """When the tokens of the `forge`, the `output` and the `source` expire, as far as that is known."""
 
     @property
     def refused(self) -> bool:

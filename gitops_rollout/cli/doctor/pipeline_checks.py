@@ -31,6 +31,7 @@ from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, c
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.errors import RolloutError
+from gitops_rollout.forge._token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.ports import Metrics, RefUpdate
@@ -77,6 +78,9 @@ def run_doctor_checks(runner: PipelineRunner) -> dict[str, Finding]:
         findings["effects"] = Finding(Answer.UNKNOWN, f"the policies could not be checked: {error}")
     if runner.pipeline.forge is not None and findings["forge"].answer is not Answer.NO:
         findings.update(check_branch_rules(runner, runner.pipeline.forge, report))
+        expiries = read_token_expiries(runner.pipeline, runner._connect_output_forge)
+        if warnings := [warning.message for warning in warn_of_expiries(expiries, datetime.now(UTC))]:
+            findings["token"] = Finding(Answer.UNKNOWN, "; ".join(warnings))
     findings.update(check_schemas(runner.schemas, report) if runner.schemas else ())
     try:
         findings.update(_check_cluster(runner, fleet))

@@ -87,6 +87,7 @@ class ForgeApi:
         *,
         tolerate: tuple[int, ...] = (),
         query: Query = _NO_QUERY,
+        conditional: bool = True,
     ) -> ForgeResponse:
         """Send one request and parse the response. A status that is neither 2xx nor in `tolerate` raises."""
         self.requests_left -= 1
@@ -96,7 +97,7 @@ class ForgeApi:
             raise ForgeRefused(f"forge.caFile: {self.ca_file} is not a file")
         self.account.admit("GET" if _is_query(path, body) else method, path, urgent=self.urgent)
         url = f"{self.url}{path}{'?' if query else ''}{urlencode(query)}"
-        cached = self.account.cached_response(url) if method == "GET" else None
+        cached = self.account.cached_response(url) if method == "GET" and conditional else None
         try:
             raw = self._send(method, url, body, cached.headers["ETag"] if cached else None)
         except CredentialsRefused as error:

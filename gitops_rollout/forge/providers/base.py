@@ -5,16 +5,19 @@ The protocol documents the methods. In them, `says` is the title, body, labels a
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
+from datetime import datetime
 from functools import cached_property
 from urllib.parse import quote
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.pull_request import Comment, PullRequest, PullRequestContent, PullRequestState
+from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers._open_requests import OpenRequests
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi
 from gitops_rollout.forge.providers.issue_comments import int_field, post_comment, user_login
 
+_EXPIRY_LOOKUP_SECONDS = 3600
 _WITHDRAWN_MARK = "\n\n<!-- closed by gitops-rollout -->"
 """Tells the service's closing from a person's, who may use the same account. Reopening rewrites the body."""
 
@@ -28,6 +31,21 @@ class ForgeClient(ABC):
 
     def urgently(self) -> AbstractContextManager[None]:
         return self._api.urgently()
+
+    def token_expiry(self) -> datetime | None:
+        account = self._api.account
+        token = self._api.token.read()
+        known_token, read_at, expiry = account.expiry
+        if token != known_token or account.clock() - read_at > _EXPIRY_LOOKUP_SECONDS:
+            expiry = expiry if token == known_token else None
+            # A token that has expired can no longer ask, so its last answer stays.
+            with suppress(ForgeChanged, ForgeRefused, ForgeUnavailable):
+                expiry = self._read_token_expiry()
+            account.expiry = (token, account.clock(), expiry)
+        return expiry
+
+    def _read_token_expiry(self) -> datetime | None:
+        return None
 
     def close(self) -> None:
         self._api.close()

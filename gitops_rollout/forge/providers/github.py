@@ -28,6 +28,7 @@ from gitops_rollout.api.pull_request import (
     PullRequestContent,
     PullRequestState,
     ReviewApproval,
+    parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge._merge_refusals import InQueue, JoinedQueue, MergeWait
@@ -41,6 +42,8 @@ from gitops_rollout.forge.providers.reviews import latest_verdicts, submitted_re
 
 _VERSION = "2022-11-28"
 _MAX_STATUS_CHARS = 140
+_INSTALLATION_TOKEN_PREFIX = "ghs_"  # noqa: S105
+"""The short-lived token of an App or of a workflow run, which nobody has to replace."""
 _BYPASS_MODES = ("always", "exempt")
 _RULES_THAT_STOP_PUSHES = ("pull_request", "required_status_checks", "merge_queue", "update")
 _MERGE_STATE_BLOCKERS = {
@@ -325,6 +328,15 @@ class GitHub(GitHubStyleClient):
             login = text(at(self._graphql(queries.VIEWER), "viewer", "login"))
             self._api.account.login = (token, login)
         return login
+
+    def _read_token_expiry(self) -> datetime | None:
+        if self._api.token.read().startswith(_INSTALLATION_TOKEN_PREFIX):
+            return None
+        response = self._api.request("GET", self._requests_path, query={"per_page": 1}, conditional=False)
+        moment, _, zone = response.headers.get("GitHub-Authentication-Token-Expiration", "").rpartition(" ")
+        expiry = parse_time(moment + zone.replace("UTC", "Z"))
+        # For some fine-grained tokens, GitHub has sent the current time instead.
+        return expiry if expiry and expiry.timestamp() > self._api.account.clock() + 300 else None
 
     def _lacks_label(self, name: str) -> bool:
         path = f"{self._repo_path}/labels/{quote(name, safe='')}"

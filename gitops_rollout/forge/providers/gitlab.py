@@ -283,6 +283,10 @@ class GitLab(ForgeClient):
     def _own_login(self) -> str:
         return text(at(self._api.get("/api/v4/user"), "username"))
 
+    def _read_token_expiry(self) -> datetime | None:
+        token = self._api.get("/api/v4/personal_access_tokens/self", tolerate=(400, 403, 404))
+        return parse_time(f"{text(at(token, 'expires_at'))}T00:00Z")  # it ends as that day begins
+
     def _list_requests(self, **query: str) -> Iterator[PullRequest]:
         return self._parse_matching(self._api.pages(self._requests_path, target_branch=self._base, **query))
 

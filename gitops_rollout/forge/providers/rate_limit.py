@@ -11,6 +11,7 @@ import time
 from collections import OrderedDict, deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from enum import IntEnum
 from threading import Lock
 
@@ -86,6 +87,8 @@ class ForgeAccount:
     """By the API path, the base branch, and whether forks are included."""
     login: tuple[str, str] = field(default=("", ""), init=False, repr=False)
     """The last token whose login was looked up, and that login."""
+    expiry: tuple[str, float, datetime | None] = field(default=("", 0.0, None), init=False, repr=False)
+    """The last token whose expiry was looked up, the time of that lookup, and the expiry."""
     merge_blockers: dict[str, tuple[str, str]] = field(default_factory=dict, init=False)
     """For each pull request that a branch rule blocked, by API path: its update time, and the reason."""
 

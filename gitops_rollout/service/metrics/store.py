@@ -47,6 +47,7 @@ COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
 PIPELINE_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_last_pass_timestamp_seconds": ("Time of the last successful pass.", ("pipeline",)),
     "rollout_pipeline_failing": ("The error that currently makes passes fail.", ("pipeline", "reason")),
+    "rollout_token_expiry_timestamp_seconds": ("When a token expires.", ("pipeline", "credential")),
     "rollout_failure": (
         "An ongoing failure of a component, such as the forge, the cluster or the metrics server.",
         ("pipeline", "component", "reason", "namespace", "workload"),
@@ -78,6 +79,8 @@ class MetricsStore:
     """Pipeline or receiver → the label values of its `rollout_failure` series."""
     outages: dict[str, frozenset[tuple[str, ...]]] = field(default_factory=dict)
     """Pipeline → the label values of the workloads that no pass observes, and that serve nothing."""
+    token_expiries: dict[str, Mapping[str, datetime]] = field(default_factory=dict)
+    """By pipeline and credential."""
 
     def has_baseline(self, pipeline: str) -> bool:
         return pipeline in self.baselined_pipelines
@@ -101,6 +104,7 @@ class MetricsStore:
             self.pass_errors.pop(pipeline, None)
             self.failures.pop(pipeline, None)
             self.outages.pop(pipeline, None)
+            self.token_expiries.pop(pipeline, None)
 
     def record_baseline(self, report: Report) -> None:
         """Record the state of all workloads as the starting point for comparisons, without counting
@@ -126,6 +130,7 @@ class MetricsStore:
             self._count_pass(report.pipeline, "wrote" if wrote else "rested", seconds)
             self.pass_errors.pop(report.pipeline, None)
             self.last_success_at[report.pipeline] = now
+            self.token_expiries[report.pipeline] = report.token_expiries
             self.counters["rollout_commits", (report.pipeline,)] += len(report.commits)
             for reading in _readings(report):
                 spared_gpus[reading.labels] = self._count_changes(self.readings.get(reading.labels), reading)
@@ -178,6 +183,10 @@ class MetricsStore:
             last_success_at, pass_errors = dict(self.last_success_at), dict(self.pass_errors)
             failures = sorted(labels for series in self.failures.values() for labels in series)
             down = {labels for series in self.outages.values() for labels in series}
+            token_expiries = dict(self.token_expiries)
+        for name, expiries in token_expiries.items():
+            for credential, expiry in expiries.items():
+                yield "rollout_token_expiry_timestamp_seconds", (name, credential), expiry.timestamp()
         yield from ((name, labels, count) for (name, labels), count in counters)
         for name, when in last_success_at.items():
             yield "rollout_last_pass_timestamp_seconds", (name,), when.timestamp()

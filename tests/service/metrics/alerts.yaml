@@ -75,6 +75,8 @@ tests:
   - {series: 'rollout_rollback_stuck{workload="a",cause="abort"}', values: 1x60}
   - {series: 'rollout_state{workload="slow",state="RollingBack"}', values: 1x60}
   - {series: 'rollout_rollback_stuck{workload="replaced",cause="replacement"}', values: 1x60}
+  - {series: 'rollout_token_expiry_timestamp_seconds{workload="soon"}', values: 500000x60}
+  - {series: 'rollout_token_expiry_timestamp_seconds{workload="later"}', values: 700000x60}
   - {series: 'rollout_outage{workload="down"}', values: 1x60}
   - {series: 'rollout_blocked{workload="b",reason="RECORD_TAMPERED"}', values: 1x60}
   - {series: 'rollout_state{workload="c",state="ProgressDeadlineExceeded"}', values: 1x60}
@@ -91,6 +93,7 @@ tests:
     exp_samples:
     - {labels: '{alertname="RolloutRollbackNotFinished",workload="a"}', value: 1}
     - {labels: '{alertname="RolloutStuck",workload="replaced"}', value: 1}
+    - {labels: '{alertname="RolloutTokenExpires",workload="soon"}', value: 1}
     - {labels: '{alertname="RolloutNothingServes",workload="down"}', value: 1}
     - {labels: '{alertname="RolloutBlocked",workload="b"}', value: 1}
     - {labels: '{alertname="RolloutStuck",workload="c"}', value: 1}

@@ -40,6 +40,7 @@ class FakeGitLab:
     protected_branches: list[dict[str, Any]] = field(default_factory=list)
     approval_rules: list[dict[str, Any]] | None = field(default_factory=list)
     """None in the Community Edition. These rules are only reported; `hosted` decides about merges."""
+    expires_at: str | None = None
     is_free_plan: bool = False
     """As on GitLab.com, which stores approval rules that it does not enforce."""
 
@@ -74,7 +75,9 @@ class FakeGitLab:
             ("POST", f"{_PROJECT_PATH}/approval_rules"): self.save_approval_rule,
             ("PUT", f"{_PROJECT_PATH}/approval_rules/{{rule}}"): self.save_approval_rule,
             ("POST", f"{_PROJECT_PATH}/approvals"): lambda _: ApiResponse({}, 201),
-            ("GET", "/personal_access_tokens/self"): lambda _: ApiResponse({"scopes": self.scopes}),
+            ("GET", "/personal_access_tokens/self"): lambda _: ApiResponse(
+                {"scopes": self.scopes, "expires_at": self.expires_at}
+            ),
             ("GET", "/users"): self.users,
             ("GET", "/users/{user}"): lambda ask: ApiResponse(self.person(self.named(ask.names["user"]))),
             ("GET", "/user"): lambda ask: ApiResponse(self.person(ask.who)),
