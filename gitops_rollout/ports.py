@@ -415,6 +415,10 @@ class Forge(Protocol):
         """
         ...
 
+    def forbids_deletion(self) -> bool:
+        """Return whether a rule is known to keep us from deleting the branch, which need not exist."""
+        ...
+
     def token_expiry(self) -> datetime | None:
         """Return when our token expires; None if it does not, is renewed for us, or the forge hides it."""
         ...

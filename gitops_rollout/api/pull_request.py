@@ -120,6 +120,10 @@ class BranchRules:
     """Names of commit statuses. On Gitea they may be glob patterns."""
     requires_pipeline: bool = False
     """A merge needs at least one status, and all must pass. GitLab cannot require one by name."""
+    has_queue: bool = False
+    """Merges go through a merge queue or train."""
+    other_checks: frozenset[str] = frozenset()
+    """The kinds of required results that are no commit statuses, such as "workflows"."""
 
     def requires_status(self, name: str) -> bool:
         return any(fnmatchcase(name, pattern) for pattern in self.required_statuses)

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from gitops_rollout.errors import CloneDamaged, PushRejected, Refused, RemoteUnavailable
+from gitops_rollout.git._rehearsal_ref import REHEARSAL_REF
 from gitops_rollout.git.clone import CacheUnwritable, Clone
 from gitops_rollout.git.fast_import import CommitIdentity, FastImporter
 from gitops_rollout.git.history_index import HistoryIndex
@@ -79,7 +80,10 @@ class GitRepository:
     def refs(self, *patterns: str) -> Mapping[str, str]:
         for pattern in patterns:
             checked_pattern(pattern)
-        return self._transport.refs(*patterns)
+        refs = dict(self._transport.refs(*patterns))
+        if REHEARSAL_REF not in patterns:  # it may be gone before a pass has fetched it
+            refs.pop(REHEARSAL_REF, None)
+        return refs
 
     def default_branch(self) -> str:
         """Return the remote's default branch; empty if it has none."""

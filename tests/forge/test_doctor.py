@@ -6,10 +6,14 @@ import pytest
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
-from gitops_rollout.api.settings.settings import ForgeSettings, Secret
+from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
 from gitops_rollout.cli.doctor import forge_checks
+from gitops_rollout.cli.doctor._gate_rehearsal import rehearse_gate
 from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
+from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.rollout.state.facts import Answer, Finding
+from tests import gitrepo
+from tests.forge.support import push_rules
 from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.gitea_testbed import BOT, SCOPES
 from tests.forge.support.team import create_team
@@ -123,3 +127,62 @@ def test_a_missing_gitlab_scope_or_role_is_named(ground, tmp_path):
 def test_only_a_classic_github_token_shows_its_scopes(ground, tmp_path, scopes, answer):
     ground.speaker.headers |= {"X-OAuth-Scopes": scopes} if scopes else {}
     assert permissions_finding(tmp_path, ground.terms).answer is answer
+
+
+@pytest.mark.parametrize(
+    ("rule", "branch", "answer", "words"),
+    [
+        ("", "other", OK, "opened and closed"),
+        (push_rules.NO_FORCE, "other", OK, "force-pushes are refused"),
+        (push_rules.SIGNED, "other", Answer.NO, "set signing"),
+        (push_rules.NO_DELETION, "other", Answer.NO, "cannot be deleted"),
+        ("", "gitops-rollout", Answer.NO, "rename or delete the branch gitops-rollout:"),
+    ],
+    ids=["no rule", "no force", "signed", "no deletion", "name taken"],
+)
+def test_a_gate_is_rehearsed_before_the_output_branch_exists(tmp_path, rule, branch, answer, words):
+    world = World(tmp_path)
+    gitrepo.commit_files(world.output, branch, {"README.md": "Specs"})
+    push_rules.enforce(world.output, rule)
+    with world.open() as runner:
+        finding = rehearse_gate(runner)
+        assert not runner.output.refs(GATE_REF_PATTERN)
+        if rule == push_rules.NO_DELETION:
+            push_rules.enforce(world.output)
+            assert rehearse_gate(runner).answer is OK
+    assert (finding.answer, words in finding.description, [*world.refs()]) == (answer, True, [branch])
+
+
+def test_a_rule_against_deletions_is_found_without_leaving_a_branch(ground, tmp_path):
+    team = create_team(ground, tmp_path)
+    with team.open() as runner:
+        assert rehearse_gate(runner) == Finding(OK, "gates can be opened and closed")
+        if ground.terms.kind is ForgeKind.GITEA:
+            push_rules.protect_gates_on_gitea(ground)
+        elif ground.terms.kind is ForgeKind.GITLAB:
+            ground.server.protected_branches.append({"name": "*"})
+        else:
+            add_ruleset(ground, "deletion")
+        assert (rehearse_gate(runner).answer, [*team.refs()]) == (Answer.NO, ["main"])
+
+
+def add_ruleset(ground, *types):
+    rules = [{"type": name} for name in types]
+    ground.server.rulesets[1] = {"conditions": {"ref_name": {"include": ["~ALL"]}}, "rules": rules}
+
+
+@pytest.mark.parametrize("ground", ["github", "gitlab"], indirect=True)
+def test_foreign_checks_queues_and_unasked_code_owners_are_named(ground, tmp_path):
+    team = create_team(ground, tmp_path)
+    team.commit({"docs/CODEOWNERS": "* @mel\n"})
+    expected = {"code owners": "docs/CODEOWNERS are not asked"}
+    if ground.terms.kind is ForgeKind.GITLAB:
+        ground.server.trains = True
+        expected["merge train"] = "drop a gate"
+    else:
+        ground.hosted.required = {STATUS, "ci/test"}
+        add_ruleset(ground, "workflows", "merge_queue")
+        expected |= {"required checks": "requires ci/test, workflows.", "merge queue": "gates join it"}
+    with team.open() as runner:
+        findings = run_doctor_checks(runner)
+    assert all(words in findings[name].description for name, words in expected.items()), findings

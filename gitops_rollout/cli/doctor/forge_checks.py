@@ -6,12 +6,14 @@ A rule that is missing or misplaced is a warning (the answer "unknown"), which l
 
 from collections.abc import Iterator
 from contextlib import closing
+from fnmatch import fnmatchcase
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.errors import RolloutError
+from gitops_rollout.forge._code_owners import describe_unasked_owners, find_code_owners
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
@@ -53,6 +55,7 @@ def check_branch_rules(
         except RolloutError as error:
             source_finding = _unreadable(pipeline.source.branch, error)
         yield "source branch", source_finding
+    yield from _check_code_owners(runner, report) if report and report.source_commit else ()
     try:
         with closing(connect_forge(settings, pipeline.output.branch, timeout)) as forge:
             rules = forge.branch_rules()
@@ -62,6 +65,33 @@ def check_branch_rules(
     states = [workload.state for workload in report.workloads if workload.state] if report else []
     modes = frozenset(step.gate for state in states for step in state.accepted.parsed_policy.steps)
     yield "output branch", check_output_rules(pipeline.output.branch, rules, settings, modes, source_rules)
+    yield from _check_merge_rules(pipeline.output.branch, rules, settings.kind)
+
+
+def _check_code_owners(runner: PipelineRunner, report: Report) -> Iterator[tuple[str, Finding]]:
+    if report.output_commit and find_code_owners(runner.output, report.output_commit):
+        return
+    if warning := describe_unasked_owners(runner.source, report.source_commit, runner.pipeline.forge):
+        yield "code owners", Finding(Answer.UNKNOWN, warning)
+
+
+def _check_merge_rules(branch: str, rules: BranchRules, kind: ForgeKind) -> Iterator[tuple[str, Finding]]:
+    """Name the rules that the output branch inherits without the CI files that would meet them."""
+    statuses = (name for name in rules.required_statuses if not fnmatchcase(GATE_STATUS_NAME, name))
+    if foreign := sorted({*statuses, *rules.other_checks}):
+        message = (
+            f"{branch} requires {', '.join(foreign)}. The source's CI files are not on that branch: unless "
+            "these checks run on gates all the same, exempt it, or no gate can be merged"
+        )
+        yield "required checks", _warning(message)
+    if rules.has_queue and kind is ForgeKind.GITLAB:
+        message = (
+            f"the project uses merge trains, which drop a gate because {branch} has no pipeline: move the "
+            "output to a project without them"
+        )
+        yield "merge train", _warning(message)
+    elif rules.has_queue:
+        yield "merge queue", Finding(Answer.YES, "gates join it; keep its timeout above interval")
 
 
 def check_output_rules(

@@ -7,7 +7,6 @@ name that the table shows. An error becomes a finding too, so that one broken co
 others.
 """
 
-import secrets
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -16,6 +15,7 @@ from functools import cache, partial
 
 from gitops_rollout.api.settings.settings import ForgeSettings
 from gitops_rollout.cli.doctor import cluster_checks
+from gitops_rollout.cli.doctor._gate_rehearsal import rehearse_gate
 from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warnings
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
@@ -34,10 +34,9 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge._token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.ports import Metrics, RefUpdate
+from gitops_rollout.ports import Metrics
 from gitops_rollout.probe.prober import read_key_file
 from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.gate import GATE_REF_PREFIX
 
 _YES = Finding(Answer.YES)
 _PROTECTED_MESSAGE = (
@@ -144,7 +143,7 @@ def _run_check(check: ConnectionCheck) -> Finding:
 def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, ConnectionCheck]]:
     """Yield a named check for each connection that the settings configure."""
     yield "source", partial(_check_source, runner)
-    yield "output", partial(_check_gate_branches, runner)
+    yield "output", partial(rehearse_gate, runner)
     if runner.pipeline.forge is not None:
         yield "forge", partial(_check_forge, runner, runner.pipeline.forge)
         yield "rights: forge", partial(check_forge_permissions, runner, runner.pipeline.forge)
@@ -164,19 +163,6 @@ def _check_source(runner: PipelineRunner) -> Finding:
     if runner.source.refs(f"refs/heads/{branch}"):
         return _YES
     return Finding(Answer.NO, f"it has no branch {branch}: push it, or set source.branch")
-
-
-def _check_gate_branches(runner: PipelineRunner) -> Finding:
-    """Check that gate branches can be pushed, by creating a throwaway branch and deleting it."""
-    output, branch = runner.output, runner.pipeline.output.branch
-    refs = output.refs(f"refs/heads/{branch}")
-    if not refs:
-        return Finding(Answer.UNKNOWN, f"pushing is untested until the first pass creates branch {branch}")
-    output.fetch(refs)
-    (head,), ref = refs.values(), f"{GATE_REF_PREFIX}/doctor/{secrets.token_hex(4)}"
-    output.push([RefUpdate(ref, None, head)])
-    output.push([RefUpdate(ref, head, None, fast_forward=False)])
-    return Finding(Answer.YES, "gates can be opened and closed")
 
 
 def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Finding:

@@ -79,7 +79,7 @@ class ForgeApi:
         finally:
             self.urgent = before
 
-    def request(
+    def request(  # noqa: PLR0913  # the last three are optional keywords
         self,
         method: str,
         path: str,

@@ -264,6 +264,9 @@ class Gitea(GitHubStyleClient):
     ) -> Sequence[MissingPermission] | None:
         return permissions.of_gitea(self._api, self._repo_path)
 
+    def forbids_deletion(self) -> bool:
+        return self.branch_rules().protected
+
     def branch_rules(self) -> BranchRules:
         # Everyone sees a summary on an existing branch. Only administrators see the rule itself.
         summary = self._branch()

@@ -1,8 +1,8 @@
 """The Forge implementation for github.com and GitHub Enterprise Cloud and Server.
 
 It uses the REST API (version 2022-11-28), and GraphQL for what REST cannot do. GitHub itself requests reviews
-from CODEOWNERS. Branch rules are checked before a merge and respected, even if the service's account could
-bypass them.
+from the base branch's CODEOWNERS only. Branch rules are checked before a merge and respected, even if the
+service's account could bypass them.
 
 Three behaviours are known only from documentation and issue trackers, not from the API description. An App
 learns its own login only through GraphQL's `viewer`. A secondary rate limit requires a pause of one minute.
@@ -46,6 +46,11 @@ _INSTALLATION_TOKEN_PREFIX = "ghs_"  # noqa: S105
 """The short-lived token of an App or of a workflow run, which nobody has to replace."""
 _BYPASS_MODES = ("always", "exempt")
 _RULES_THAT_STOP_PUSHES = ("pull_request", "required_status_checks", "merge_queue", "update")
+_CHECK_RULES = {
+    "workflows": "workflows",
+    "required_deployments": "deployments",
+    "code_scanning": "code scanning",
+}
 _MERGE_STATE_BLOCKERS = {
     "BEHIND": MergeWait("the branch is behind, and the rules want it up to date"),
     "DIRTY": "it conflicts with the branch",
@@ -278,8 +283,7 @@ class GitHub(GitHubStyleClient):
             return None
         with suppress(ForgeRefused):
             rulesets = {int_field(rule, "ruleset_id") for rule in self._ruleset_rules()}
-            details = (self._api.get(f"{self._repo_path}/rulesets/{id_}") for id_ in rulesets)
-            if rulesets and all(at(item, "current_user_can_bypass") in _BYPASS_MODES for item in details):
+            if rulesets and all(map(self._may_bypass, rulesets)):
                 return True
         return None
 
@@ -296,6 +300,10 @@ class GitHub(GitHubStyleClient):
             return None
         absent_labels = [name for name in labels if self._lacks_label(name)]
         return permissions.of_github_app(granted, absent_labels, reviewers, has_queue=has_queue)
+
+    def forbids_deletion(self) -> bool:
+        rules = (rule for rule in self._ruleset_rules() if rule.get("type") == "deletion")
+        return not all(self._may_bypass(int_field(rule, "ruleset_id")) for rule in rules)
 
     def branch_rules(self) -> BranchRules:
         classic, rules = mapping(self._branch().get("protection")), self._ruleset_rules()
@@ -317,7 +325,15 @@ class GitHub(GitHubStyleClient):
             reviewed = True if at(rule, "requiredApprovingReviewCount") else None
         stops_pushes = is_classic or any(rule.get("type") in _RULES_THAT_STOP_PUSHES for rule in rules)
         protected = is_classic or bool(rules)
-        return BranchRules(protected, protected and not stops_pushes, reviewed, frozenset(statuses))
+        types = {text(rule.get("type")) for rule in rules}
+        return BranchRules(
+            protected,
+            protected and not stops_pushes,
+            reviewed,
+            frozenset(statuses),
+            has_queue="merge_queue" in types,
+            other_checks=frozenset(_CHECK_RULES[name] for name in types & _CHECK_RULES.keys()),
+        )
 
     @cached_property
     def _own_login(self) -> str:
@@ -337,6 +353,10 @@ class GitHub(GitHubStyleClient):
         expiry = parse_time(moment + zone.replace("UTC", "Z"))
         # For some fine-grained tokens, GitHub has sent the current time instead.
         return expiry if expiry and expiry.timestamp() > self._api.account.clock() + 300 else None
+
+    def _may_bypass(self, ruleset: int) -> bool:
+        details = self._api.get(f"{self._repo_path}/rulesets/{ruleset}")
+        return at(details, "current_user_can_bypass") in _BYPASS_MODES
 
     def _lacks_label(self, name: str) -> bool:
         path = f"{self._repo_path}/labels/{quote(name, safe='')}"

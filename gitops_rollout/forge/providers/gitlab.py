@@ -266,6 +266,9 @@ class GitLab(ForgeClient):
     ) -> Sequence[MissingPermission] | None:
         return permissions.of_gitlab(self._api, self._project_path)
 
+    def forbids_deletion(self) -> bool:
+        return self.branch_rules().protected
+
     def branch_rules(self) -> BranchRules:
         project = mapping(self._api.get(self._project_path))
         protections = self._covering(self._api.pages(f"{self._project_path}/protected_branches"))
@@ -277,6 +280,7 @@ class GitLab(ForgeClient):
             # GitLab.com stores and lists rules on every plan. Only a plan that enforces them has this field.
             requires_review="approvals_before_merge" in project and self._approval_rule_applies(),
             requires_pipeline=project.get("only_allow_merge_if_pipeline_succeeds") is True,
+            has_queue=project.get("merge_trains_enabled") is True,
         )
 
     @cached_property

@@ -376,7 +376,7 @@ class FakeGitHub:
         rules = [
             {**rule, "ruleset_id": number}
             for number, ruleset in self.rulesets.items()
-            if f"refs/heads/{ask.names['branch']}" in ruleset["conditions"]["ref_name"]["include"]
+            if {"~ALL", f"refs/heads/{ask.names['branch']}"} & {*ruleset["conditions"]["ref_name"]["include"]}
             for rule in ruleset["rules"]
         ]
         return ApiResponse(rules)
