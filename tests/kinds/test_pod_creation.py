@@ -153,3 +153,17 @@ def test_missing_volume_is_allowed_in_unused_worker_templates_and_with_plugins()
     assert ms.accepted(ms.serving(ms.role(workerTemplate=broken)))
     assert ms.accepted(ms.serving(ms.role(entry=broken), plugins=[{"name": "lws-labels"}]))
     assert ms.refused(ms.serving(ms.role(entry=broken)))
+
+
+@pytest.mark.parametrize(("claim", "codes"), [("intrapod-shared-gpu", []), ("other", ["RESOURCES"])])
+def test_a_sidecar_may_use_the_claim_that_dynamo_adds(claim, codes):
+    template = ms.pod("engine:1.6.1", resources={"limits": {"nvidia.com/gpu": 1}})
+    sidecar = {"name": "weights", "image": "engine:1.6.1", "resources": {"claims": [{"name": claim}]}}
+    template["spec"]["initContainers"] = [sidecar]
+    worker = dgd.component(podTemplate=template, experimental={"gpuMemoryService": {"mode": "IntraPod"}})
+    checker = KindChecker(DYNAMO_GRAPH)
+    if codes:
+        assert [code for _, code in checker.refused(dgd.graph(worker))] == codes
+    else:
+        assert checker.accepted(dgd.graph(worker))
+    assert checker.refused(dgd.graph(dgd.component(podTemplate=template)))

@@ -29,6 +29,8 @@ class PodToCreate:
     """The volumes that the controller adds. None if they are unknown, which disables the mount check."""
     is_complete: bool = True
     """Whether the spec is complete. False if the controller fills in parts, such as a probe's action."""
+    controller_claims: frozenset[str] = frozenset()
+    """The resource claims that the controller adds."""
 
 
 _Enums = Mapping[tuple[str, ...], tuple[str, ...]]
@@ -73,6 +75,7 @@ def check_pod_creation(pod: PodToCreate) -> Iterator[Problem]:
         message = "a pod template cannot have ephemeral containers; remove them"
         yield problem(f"{pod.path}.ephemeralContainers", "STRATEGY", message)
     claims = frozenset(text(at(claim, "name")) for claim in sequence(pod.spec.get("resourceClaims")))
+    claims |= pod.controller_claims
     for path, container in pod.containers:
         yield from _check_enums(path, container, _CONTAINER_ENUMS)
         yield from _check_env(path, container)

@@ -22,6 +22,7 @@ from gitops_rollout.kinds.values import problem
 from gitops_rollout.semantics.canonical import alias_conflict
 from gitops_rollout.semantics.quantity import quantity_to_nano
 
+_SHARED_GPU_CLAIMS = frozenset({"intrapod-shared-gpu"})
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _PROBE_HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc")
 
@@ -119,10 +120,13 @@ def check_pods_can_be_created(graph: GraphManifest) -> Iterator[Problem]:
     """Check that the API server would create the pods, whose main container the operator completes."""
     for component in graph.components():
         volumes = _operator_volumes(component)
+        claims = frozenset() if component.feature("gpuMemoryService") is None else _SHARED_GPU_CLAIMS
         for pod in _written_pods(graph, component):
             containers = _with_merged_main(component, pod) if pod.is_service else pod.containers
             yield from check_pod_creation(
-                PodToCreate(pod.path, pod.spec, containers, volumes, is_complete=False)
+                PodToCreate(
+                    pod.path, pod.spec, containers, volumes, is_complete=False, controller_claims=claims
+                )
             )
 
 
