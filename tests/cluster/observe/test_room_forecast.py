@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.cluster.observe._room._node_autoscalers import NodeAutoscalers
 from gitops_rollout.rollout.state._room import RoomForecast
 from tests.cluster.observe.room import GPU, PaperCluster
 
@@ -250,3 +251,10 @@ def test_empty_node_group_of_cluster_autoscaler_leaves_it_unchecked(status):
     cluster = PaperCluster()
     cluster.add("ConfigMap", "cluster-autoscaler-status", {}, "kube-system", data={"status": status})
     assert "node group eks-new-1" in cluster.forecast(nodeSelector={"pool": "new"}).unchecked
+
+
+@pytest.mark.parametrize(("limit", "gpus"), [(2, []), ("3", [4])])
+def test_karpenter_adds_no_node_beyond_its_limit_of_nodes(limit, gpus):
+    pool = {"spec": {"limits": {"nodes": limit, GPU: 12}}, "status": {"resources": {"nodes": "2", GPU: "8"}}}
+    pod = {"spec": {"containers": [{"resources": {"limits": {GPU: 1}}}]}}
+    assert [growth.gpus for growth in NodeAutoscalers([], [pool]).find_growth(pod)] == gpus

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_natural, sequence, text
 from gitops_rollout.cluster.observe._room._nodes import (
     COMPUTE,
     allocatable,
@@ -63,7 +63,7 @@ class NodeAutoscalers:
                 used.update(allocatable(node))
             is_static = at(pool, "spec", "replicas") is not None
             is_exhausted = any(used[name] + wanted[name] > limit for name, limit in limits.items())
-            if is_static or is_exhausted or not _suits(pool, pod):
+            if is_static or is_exhausted or _has_all_nodes(pool, len(members)) or not _suits(pool, pod):
                 continue
             taints = sequence(at(pool, "spec", "template", "spec", "taints"))
             known = {*limits, *+used, *(text(at(taint, "key")) for taint in taints)}
@@ -84,6 +84,12 @@ class NodeAutoscalers:
                 yield Growth(group, spare * each if gpus else None, is_certain=True)
             elif not int(size) or (suitable and not any(_is_member(node, name) for node in self.nodes)):
                 yield Growth(group, None, is_certain=False)
+
+
+def _has_all_nodes(pool: Object, listed: int) -> bool:
+    limit = parse_natural(str(at(pool, "spec", "limits", "nodes")))
+    counted = parse_natural(str(at(pool, "status", "resources", "nodes"))) or 0
+    return limit is not None and max(counted, listed) >= limit
 
 
 def _labels(value: Json) -> Object:
