@@ -132,7 +132,10 @@ class ExtraModels:
             return None
         fault = replace(fault, description=f"{fault.description}; {self._advise(model)}")
         if self.conversation.listed[0].is_recorded:  # an unknown result would only prolong the downtime
-            return replace(fault, answer=Answer.NO)
+            if model in self.added:
+                return replace(fault, answer=Answer.NO)
+            self.obstacles[model] = "it fails, and stable was never seen to load it"
+            return None
         return fault if model in self.added else self._ask_stable(model, fault)
 
     def _ask_stable(self, model: str, fault: Finding | None) -> Finding | None:

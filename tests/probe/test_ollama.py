@@ -24,10 +24,19 @@ def _no_pauses(monkeypatch):
 @pytest.mark.parametrize("fault", ["broken", "unloadable"])
 @pytest.mark.parametrize(("model", "loaded"), [(CHAT, []), (OLD, []), (OLD, [CHAT]), (ADDED, [CHAT])])
 @pytest.mark.sampled(8)
-def test_dead_model_does_not_pass(compare, model, loaded, fault):
+def test_dead_model_does_not_pass(compare, model, loaded, fault, request):
     result = compare(Ollama(STORE, [*loaded]), Ollama((ADDED, *STORE), **{fault: (model,)}))
+    if model == OLD and request.node.callspec.params["compare"] == "stable stops first":
+        # Stable has stopped without ever loading it.
+        assert (result.answer, f"{OLD} (it fails, and" in result.description) == (YES, True)
+        return
     assert result.answer in ((NO, UNKNOWN) if loaded else (NO,))
     assert f"of {model}:" in result.description
+
+
+def test_old_model_that_never_loaded_fails_no_revision(compare):
+    result = compare(Ollama(STORE, unloadable=(OLD,)), Ollama(STORE, unloadable=(OLD,)))
+    assert (result.answer, f"not tested: {OLD}" in result.description) == (YES, True)
 
 
 def test_new_model_comes_first_and_the_one_in_use_stays_loaded(compare):
