@@ -93,13 +93,15 @@ class Prober:
     find_proxy: Callable[[str], PodProxy | None] = lambda _namespace: None
     """Called from a probe's thread, because loading credentials may run a plugin."""
 
-    def add_results(
+    def add_results(  # noqa: PLR0913  # the last two are optional
         self,
         inputs: PlanInput,
         published: PublishedState,
         list_pods: ListPods | None,
         keys: Sequence[ProbeKey],
         read_services: Callable[[], Mapping[str, Object]] = dict,
+        *,
+        list_nodes: Callable[[], Sequence[Object]] = tuple,
     ) -> PlanInput:
         """Start the workload's probes that are due, and add the results of finished ones to the input."""
         state, kind = published.file.state, inputs.kind.under(published.file.state.strategy)
@@ -115,7 +117,8 @@ class Prober:
             return replace(inputs, probe_results=dict.fromkeys(due, Finding(Answer.UNKNOWN, _NO_CLUSTER)))
         if (finder := _read_pods(inputs, published, list_pods)) is None:
             return inputs
-        return self._collect_and_start(due, inputs, replace(finder, services=read_services()), keys)
+        finder = replace(finder, services=read_services(), list_nodes=list_nodes)
+        return self._collect_and_start(due, inputs, finder, keys)
 
     def _collect_and_start(
         self, due: Mapping[str, Probe], inputs: PlanInput, finder: TargetFinder, keys: Sequence[ProbeKey]

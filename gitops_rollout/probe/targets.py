@@ -5,7 +5,7 @@ sidecar's. No address ever comes from a user's file.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 
@@ -62,6 +62,7 @@ class TargetFinder:
     """The workload's pods by name."""
     services: Mapping[str, Object] = field(default_factory=dict)
     """The Services of its namespace by name, as the source has them."""
+    list_nodes: Callable[[], Sequence[Object]] = tuple
 
     def find(self, revision: str, turn: int = 0) -> Target | None:
         """Return a target, another one for each `turn`; None if no pod is ready. Raises NoTarget."""
@@ -160,8 +161,24 @@ class TargetFinder:
             engine=infer_engine([*engines]),
             client_ports=client_ports,
             engine_port=own[0] if len(own) == 1 else 0,
-            shared_node="" if _has_own_gpu(containers) else text(at(pod, "spec", "nodeName")),
+            shared_node=self._find_shared_node(pod, containers),
         )
+
+    def _find_shared_node(self, pod: Object, containers: Sequence[Object]) -> str:
+        name = text(at(pod, "spec", "nodeName"))
+        if not name or not _has_own_gpu(containers):
+            return name
+        nodes = (node for node in self.list_nodes() if at(node, "metadata", "name") == name)
+        return name if any(map(_is_time_sliced, nodes)) else ""
+
+
+def _is_time_sliced(node: Object) -> bool:
+    """Such a node offers each GPU several times under the usual name, and does not divide its memory."""
+    labels = mapping(at(node, "metadata", "labels"))
+    return (
+        labels.get("nvidia.com/gpu.sharing-strategy") == "time-slicing"
+        or labels.get("cloud.google.com/gke-gpu-sharing-strategy") == "time-sharing"
+    )
 
 
 def _has_own_gpu(containers: Sequence[Object]) -> bool:

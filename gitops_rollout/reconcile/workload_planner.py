@@ -10,6 +10,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe._reading import or_empty
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.own_objects import injected_labels
 from gitops_rollout.cluster.sync_tools._sync_state import add_sync_state
@@ -126,7 +127,12 @@ class WorkloadPlanner:
                 keys = settings.probe_keys if settings else ()
                 services = partial(read_written_services, snapshot, location.key.namespace)
                 inputs = self.prober.add_results(
-                    inputs, published, cluster.pods if cluster else None, keys, services
+                    inputs,
+                    published,
+                    cluster.pods if cluster else None,
+                    keys,
+                    services,
+                    list_nodes=lambda: or_empty(cluster.list_if_allowed("v1", "Node", "")) if cluster else (),
                 )
             has_results = inputs.probe_results or inputs.stable_answers or inputs.sound_probes
             return inputs, None if has_results else trial_plan

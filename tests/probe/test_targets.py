@@ -161,3 +161,13 @@ def test_load_test_needs_a_candidate_without_clients_or_autoscaler_beside_a_serv
     assert "stable's clients" in find_load_obstacle(build(revisions=("old", "new")), stable_serves=True)
     files.rollout["spec"] |= {"replicasFrom": "Cluster", "proof": "Cluster"}
     assert "autoscaler" in find_load_obstacle(build(), stable_serves=True)
+
+
+@pytest.mark.parametrize(("strategy", "shared"), [("time-slicing", "gpu-1"), ("none", "")])
+def test_a_time_sliced_gpu_is_shared(tmp_path, files, strategy, shared):
+    files.pod["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": 1}}
+    role = files.roles[0]["name"]
+    finder = build_finder(tmp_path, files.documents, [role])
+    finder.live[role]["spec"] = {**files.pod, "nodeName": "gpu-1"}
+    node = {"metadata": {"name": "gpu-1", "labels": {"nvidia.com/gpu.sharing-strategy": strategy}}}
+    assert replace(finder, list_nodes=lambda: [node]).find("new").shared_node == shared
