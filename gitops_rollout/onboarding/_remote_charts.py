@@ -1,7 +1,7 @@
 """Find the model servers that come from a remote chart."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from posixpath import dirname
 
@@ -50,7 +50,7 @@ def find_remote_servers(survey: Survey, explain: Callable[[str], str]) -> Iterat
                 yield LeftOut(path, _INFLATED if "helmCharts" in value else explain(path), key)
 
 
-def list_charts(value: Object, others: Sequence[Object]) -> Iterator[ChartUse]:
+def list_charts(value: Object, others: Iterable[Object]) -> Iterator[ChartUse]:
     spec = mapping(value.get("spec"))
     if value.get("kind") == "HelmRelease":
         name = text(at(spec, "chartRef", "name"))

@@ -223,6 +223,8 @@ class _Planner:
         if not any(environment.evidence for environment in plan.environments):
             folder = (survey.scope or DEFAULT_PATHS)[0] or "."
             absent = f"No model server. Put yours into {folder}/."
+            if survey.charts:
+                absent += " For a chart, that is a ChartRelease with its values (docs/guides/helm.md)."
             self.notes.found.append("No workload can be taken as it is." if self.left_out else absent)
         return plan.environments
 

@@ -42,7 +42,7 @@ def list_synced_folders(syncer: Object, objects: Sequence[Object], url: str) -> 
         folder = _normalize(text(path))
         is_comparable = text(own_url).startswith(_REMOTE_SCHEMES) and url.startswith(_REMOTE_SCHEMES)
         # Every repository has a root, so that path is no evidence.
-        is_ours = (url and same_repository(text(own_url), url)) or (folder and not is_comparable)
+        is_ours = same_repository(text(own_url), url) if is_comparable else bool(folder) or own_url == url
         if is_ours and not folder.startswith(".."):
             yield folder
 

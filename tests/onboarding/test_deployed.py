@@ -206,8 +206,8 @@ def test_shared_build_is_divided_without_a_change_to_any_object(user, entry, fil
     before = build("apps")
     assert not holds(user.init("--commit"))
     assert build("apps") == before
-    user.git("apply", "--index", "rollout-overlays/apps.patch")
-    ours = build("rollout-overlays/apps/build")
+    user.git("apply", "--index", "rollout-overlays/apps.patch.txt")
+    ours = build("rollout-overlays/apps/kustomize")
     assert sorted(kind for kind, _ in ours) == ["ConfigMap", "Deployment", "Service"]
     assert ours.items() <= before.items()
     assert build("apps") == {key: before[key] for key in before.keys() - ours.keys()}
@@ -241,7 +241,7 @@ def test_each_cluster_gets_its_own_overlay_and_pipeline(user):
     assert not holds(user.init())
     assert [pipeline["name"] for pipeline in user.pipelines] == [*sites]
     for site in sites:
-        assert image_of(build(f"rollout-overlays/chat/{site}/build")["Deployment", "chat"]).endswith(site)
+        assert image_of(build(f"rollout-overlays/chat/{site}/kustomize")["Deployment", "chat"]).endswith(site)
 
 
 def test_argo_cd_s_kustomize_options_are_reproduced(user):

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.parsing import API_VERSION
@@ -43,7 +44,9 @@ def serves_model(target: Target, release: Object) -> bool:
     else:
         chart = find_local_chart(release)
         beside = [built.value for built in target.objects]
-        names = [remote.name for remote in list_charts(release, beside)]
+        source = text(at(release, "spec", "chartRef", "name"))
+        elsewhere = (built.value for built in builder.search("(?m)^kind: OCIRepository", source))
+        names = [remote.name for remote in list_charts(release, chain(beside, elsewhere))]
         named = [at(entry, "name") for entry in sequence(at(release, "spec", "valuesFrom"))]
         values = [
             at(release, "spec", "values"),

@@ -10,7 +10,7 @@ from gitops_rollout.onboarding._synced.charts import chart_serves_model
 from gitops_rollout.onboarding._synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
-from gitops_rollout.onboarding.proposal.layout import Unit, contains, dns_label, sample_rank
+from gitops_rollout.onboarding.proposal.layout import SAMPLE_REASON, Unit, contains, dns_label, sample_rank
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
@@ -157,8 +157,16 @@ class Deployed:
         for target, error in self.graph.unbuilt.items():
             if path in target.inputs:
                 return f"the folder of {target.title} cannot be built: {error}"
+        if self._scope and not any(contains(folder, path) for folder in self._scope):
+            return f"it is outside {first_few(self._scope)}; to choose the folders, use --path"
+        if sample_rank(path):
+            return SAMPLE_REASON
         if path in self.graph.gaps:
             return f"its sync objects cannot be followed: {self.graph.gaps[path]}"
+        builder = self.graph.builder
+        folder = parent_folder(path)
+        if path in builder.contents and path not in builder.list_read([folder]):
+            return "it is not deployed, because its kustomization does not list it"
         disabled = self.graph.find_disabled(path)
         cause = (
             f"nothing applies {disabled.file}, which would deploy it"

@@ -19,7 +19,7 @@ from gitops_rollout.source.kustomize._post_build import POST_BUILD
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.parsed_source import ObjectKey
 
-BUILD_FOLDER = "build"
+BUILD_FOLDER = "kustomize"
 """The overlay's kustomization is in this subfolder, so that releases and policies are plain files."""
 
 

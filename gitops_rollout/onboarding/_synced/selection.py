@@ -1,5 +1,6 @@
 """Choose the objects of a shared build that go with its model servers."""
 
+import re
 from collections.abc import Mapping, Set
 from dataclasses import dataclass
 
@@ -21,23 +22,8 @@ _OTHER_APPLICATIONS = APPLICATION_KINDS | {
     "Kustomization",
     "Rollout",
 }
-_INFRASTRUCTURE = frozenset(
-    {
-        "Gateway",
-        "GatewayClass",
-        "IngressClass",
-        "StorageClass",
-        "RuntimeClass",
-        "PriorityClass",
-        "ClusterIssuer",
-        "ClusterSecretStore",
-        "SecretStore",
-        "Namespace",
-        "HelmRepository",
-        "GitRepository",
-    }
-)
-"""Other builds may use these too."""
+_STAYING_KINDS = re.compile(r"Gateway|Namespace|Secret|\w*(Class|Issuer|SecretStore)|(Helm|Git)Repository")
+"""Other builds may use these too, and a pipeline publishes no plain Secret."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +61,7 @@ def select_objects(objects: Mapping[ObjectKey, Built], servers: Set[ObjectKey]) 
     for key in sorted(needed):
         links = graph.links[key]
         backends = {provider for backend in links.backends for provider in graph.providers[backend]}
-        if key.kind in _INFRASTRUCTURE or links.target_selector == {} or backends - needed:
+        if _STAYING_KINDS.fullmatch(key.kind) or links.target_selector == {} or backends - needed:
             needed.discard(key)
     # An object that another application uses stays with it, except for the way to a server.
     staying = others.keys() - needed

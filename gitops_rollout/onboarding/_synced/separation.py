@@ -66,9 +66,11 @@ class Separation:
             needed = inside & self.selection.needed
             if not needed:
                 continue
-            is_own = bool(inputs & self.server_files) and not inside & self.selection.applications
-            is_whole = (is_own or needed == inside) and not builder.has_remote_parts(inputs)
             place = parent_folder(entry)
+            can_list = folder in builder.kustomizations and place not in builder.kustomizations
+            is_own = bool(inputs & self.server_files) and not inside & self.selection.applications
+            stays_intact = is_own and (can_list or entry in builder.kustomizations)
+            is_whole = (stays_intact or needed == inside) and not builder.has_remote_parts(inputs)
             if entry in builder.kustomizations and not is_whole:
                 name = f"{len(resources) + 1}-{posixpath.basename(entry)}"
                 resources += self._take_from_kustomization(entry, f"{home}/{name}")
@@ -78,7 +80,7 @@ class Separation:
             self.folders.append(entry if entry in builder.kustomizations else place)
             if entry in builder.kustomizations:
                 resources.append(entry)
-            elif is_whole and folder in builder.kustomizations and place not in builder.kustomizations:
+            elif is_whole and can_list:
                 beside.setdefault(place, []).append(entry)
             else:
                 resources.append(f"{home}/{entry.removeprefix(folder).lstrip('/')}")

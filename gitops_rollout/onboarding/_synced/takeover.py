@@ -28,6 +28,8 @@ from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.workload_mentions import mentions_workload
 
+_PATCH_SUFFIX = ".patch.txt"
+"""Many repositories ignore `*.patch`."""
 _RELEASE_KINDS = ("HelmRelease", "Application")
 
 
@@ -139,7 +141,7 @@ class Takeover:
             if self._add_releases(target, servers, take):
                 is_written = take.patch.encode() in self._patches
                 self.takes.append(
-                    (target, take if is_written else _with_patch(take, target, f"{home}.patch"))
+                    (target, take if is_written else _with_patch(take, target, home + _PATCH_SUFFIX))
                 )
                 return
 
@@ -148,13 +150,15 @@ class Takeover:
         """The patches of earlier runs."""
         files = self._survey.files
         entries = files.base.walk(files.commit, OVERLAY_FOLDER)
-        return {files.base.blob(entry.oid) for entry in entries if entry.path.endswith(".patch")}
+        return {files.base.blob(entry.oid) for entry in entries if entry.path.endswith(_PATCH_SUFFIX)}
 
     def _is_free(self, home: str) -> bool:
         files = self._survey.files
         proposed = (path for _, take in self.takes for path in take.files)
         is_proposed = any(path.startswith((f"{home}/", f"{home}.")) for path in proposed)
-        return not (is_proposed or files.has_files(home) or files.base.read(files.commit, f"{home}.patch"))
+        return not (
+            is_proposed or files.has_files(home) or files.base.read(files.commit, home + _PATCH_SUFFIX)
+        )
 
     def _read_overlays(self, target: Target, site: str) -> dict[ObjectKey, str]:
         """Map the objects that earlier runs took for a site to their overlays."""
@@ -202,6 +206,9 @@ class Takeover:
             if has_release or not is_whole:
                 raise
             return as_it_is  # the review of the hand-over names the fields that are missing
+        for other, earlier in self.takes:
+            if any(earlier.files.get(path, content) != content for path, content in take.files.items()):
+                raise NotReproduced(f"{other.title} needs other files of the same folder")
         if self._obstacle:
             return as_it_is if take.files else Take(take.paths)
         return take

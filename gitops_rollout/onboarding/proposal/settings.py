@@ -122,8 +122,14 @@ def describe_unmanaged(
 ) -> Iterator[str]:
     """Yield a sentence about the live workloads, and one about the ModelRoutes, that the source lacks."""
     namespaces = {key.namespace for key in managed}
-    if others := sorted(workload_ref(key) for key in cluster.workloads if key not in managed):
-        yield f"Running, but not in the source: {first_few(others)}. To adopt one, commit its manifest."
+    by_remedy: dict[str, list[str]] = {}
+    for key, value in sorted(cluster.workloads.items()):
+        is_released = at(value, "metadata", "annotations", "meta.helm.sh/release-name")
+        remedy = "migrate its Helm release (docs/guides/helm.md)" if is_released else "commit its manifest"
+        if key not in managed:
+            by_remedy.setdefault(remedy, []).append(workload_ref(key))
+    for remedy, others in by_remedy.items():
+        yield f"Running, but not in the source: {first_few(sorted(others))}. To adopt one, {remedy}."
     live = ((namespace_of(route), name_of(route)) for route in cluster.of_kind("ModelRoute"))
     if names := [
         name for namespace, name in live if namespace in namespaces and (namespace, name) not in routes
