@@ -202,7 +202,7 @@ class _Planner:
             survey = usual if any(unit.may_hold_workloads for unit in usual.units) else survey
         deployed = Deployed(survey, sync_folders, self.request, self.notes)
         releases = ReleaseProposer(
-            survey, self.request, self.notes, self.left_out, may_guess=deployed.may_guess
+            survey, self.request, self.notes, self.left_out, may_guess=deployed.may_guess_release
         )
         if self.request.proposes_policies:
             survey = releases.extend_survey()
@@ -292,7 +292,7 @@ class _Planner:
     def _explain_left_out(
         self, survey: Survey, units: Sequence[layout.Unit], plan: layout.Layout, deployed: Deployed
     ) -> None:
-        self.left_out += deployed.list_left_out(survey, units)
+        self.left_out += deployed.list_left_out(survey, units, {server.path for server in self.left_out})
         explained = {workload.path for workload in self.left_out} | deployed.takeover.judged
         for unit in units:
             if reason := plan.skipped.get(unit.folder):

@@ -95,6 +95,23 @@ def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
     assert holds(user.init()) == {"chat:commonMetadata"}
 
 
+def test_outermost_kustomization_stands_in_for_a_missing_bootstrap_object(user):
+    patch = {"patch": flux("chat", "chat", targetNamespace="ai")}
+    user.has(
+        {
+            "home/kustomization.yaml": yaml.safe_dump({"resources": ["../base"], "patches": [patch]}),
+            "base/kustomization.yaml": "resources: [ks.yaml]",
+            "base/ks.yaml": flux("chat", "old"),
+            "chat/all.yaml": server(),
+            "old/all.yaml": server("old"),
+        }
+    )
+    proposal = user.init()
+    assert [(found["namespace"], found["name"]) for found in proposal["workloads"]] == [("ai", "chat")]
+    assert list(reasons(proposal)) == ["old"]
+    assert "home is deployed as it is written" in " ".join(proposal["assumed"])
+
+
 def helm_release(name, image):
     spec = {"chartRef": {"kind": "OCIRepository", "name": "llm"}, "values": {"image": image}}
     return document("helm.toolkit.fluxcd.io/v2", "HelmRelease", name, spec)

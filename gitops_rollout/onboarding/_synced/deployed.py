@@ -8,9 +8,9 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.onboarding._synced.builds import Builder
 from gitops_rollout.onboarding._synced.charts import chart_serves_model
 from gitops_rollout.onboarding._synced.takeover import Takeover, leave_out, list_overlays
-from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
+from gitops_rollout.onboarding._synced.targets import SyncGraph, Target, assume_target
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
-from gitops_rollout.onboarding.proposal.layout import SAMPLE_REASON, Unit, contains, dns_label, sample_rank
+from gitops_rollout.onboarding.proposal.layout import SAMPLE_REASON, Unit, contains, sample_rank
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
@@ -34,7 +34,11 @@ class Deployed:
         takeover.add(graph.targets)
         # The sync objects of other clusters are unknown if this one's are not in Git.
         self._guesses = (
-            not any(target.file and (target.folder or target.entries) for target in graph.targets)
+            not any(
+                target.file and (target.folder or target.entries)
+                for target in graph.targets
+                if not target.is_assumed
+            )
             or any(not target.file for target, _ in takeover.takes)
             or (bool(graph.gaps) and not takeover.judged)
         )
@@ -50,6 +54,10 @@ class Deployed:
         if any(contains(folder, path) for folder in named):
             return True
         return (self._guesses or self._is_bootstrap(path)) and self.graph.find_disabled(path) is None
+
+    def may_guess_release(self, chart: str) -> bool:
+        """A sync object that cannot be followed would state another name and other values."""
+        return self.may_guess(chart) and bool(self._scope or not self.graph.gaps)
 
     def choose_units(self, survey: Survey) -> tuple[list[Unit], Sequence[str]]:
         """Return the folders from which pipelines are formed, and the user's folders if they still apply."""
@@ -79,7 +87,8 @@ class Deployed:
             if inputs & read or any(contains(path, unit.folder) for path in namespaces):
                 continue
             is_ours = unit.has_release or (unit.contents.policies and not unit.may_hold_workloads)
-            if is_ours or inputs & self.graph.reached or self.may_guess(unit.folder):
+            is_reached = inputs & self.graph.reached and unit.files <= self.graph.reached
+            if is_ours or is_reached or self.may_guess(unit.folder):
                 units.append(unit)
             else:
                 self._left_out += [
@@ -115,23 +124,35 @@ class Deployed:
             assumed.append(f"{first_few(guessed)} {_NOT_SHOWN}")
         return files
 
-    def list_left_out(self, survey: Survey, units: Sequence[Unit]) -> Iterator[LeftOut]:
+    def list_left_out(
+        self, survey: Survey, units: Sequence[Unit], explained: Collection[str]
+    ) -> Iterator[LeftOut]:
         graph = self.graph
         yield from (*self.takeover.left_out, *self._left_out)
-        if not graph.written:
-            return
         known = {*graph.reached, *self.takeover.judged, *(file for unit in units for file in unit.files)}
         for path, content in graph.builder.contents.items():
-            if path not in known and mentions_engine(content) and not self.may_guess(path):
+            if (
+                path not in known
+                and mentions_engine(content)
+                and (self._is_unlisted(path) or not self.may_guess(path))
+            ):
                 for built in graph.builder.read_file(path):
                     if self.takeover.is_server(built.value) and not contains(OVERLAY_FOLDER, path):
                         self.takeover.judged.add(path)
                         yield leave_out(built, self.explain(path))
+        cause = "no sync object deploys this chart"
+        if graph.gaps:
+            file, reason = min(graph.gaps.items())
+            cause = f"the release and its values are unknown, because the sync objects in {file} cannot be followed: {reason}"
         for chart in survey.unreleased_charts:
-            if chart not in known and not self.may_guess(chart) and chart_serves_model(graph.builder, chart):
-                yield LeftOut(
-                    chart or ".", "no sync object deploys this chart. To take it, write a ChartRelease"
-                )
+            if chart not in known and chart not in explained and chart_serves_model(graph.builder, chart):
+                yield LeftOut(chart or ".", f"{cause}. To take it, write a ChartRelease")
+
+    def _is_unlisted(self, file: str) -> bool:
+        """Return whether a file is not deployed, although others in its folder are."""
+        deployed = self.graph.reached & self.graph.builder.contents.keys()
+        is_file = file in self.graph.builder.contents
+        return is_file and file not in deployed and parent_folder(file) in map(parent_folder, deployed)
 
     def has_judged(self, server: LeftOut) -> bool:
         """Return whether a server was taken, or has its reason already."""
@@ -163,23 +184,22 @@ class Deployed:
             return SAMPLE_REASON
         if path in self.graph.gaps:
             return f"its sync objects cannot be followed: {self.graph.gaps[path]}"
-        builder = self.graph.builder
-        folder = parent_folder(path)
-        if path in builder.contents and path not in builder.list_read([folder]):
-            return "it is not deployed, because its kustomization does not list it"
+        if self._is_unlisted(path):
+            return "it is not deployed, because it is not listed with the other files of its folder"
         disabled = self.graph.find_disabled(path)
         cause = (
             f"nothing applies {disabled.file}, which would deploy it"
             if disabled
             else "no sync object leads to it"
         )
+        if self.graph.gaps and not disabled:
+            cause = "none of the sync objects that could be followed leads to it"
         return f"{cause}. To take it anyway, name its folder with --path"
 
     def _is_bootstrap(self, path: str) -> bool:
         """The object that applies the outermost sync objects is often not in Git, and may apply more."""
         roots = {target.file for target in self.graph.targets if target.parent is None and target.file}
-        roots -= self.graph.reached
-        return bool(roots & self.graph.builder.list_inputs([path])) or path in map(parent_folder, roots)
+        return path in map(parent_folder, roots - self.graph.reached)
 
     def _assume_targets(self, survey: Survey) -> Iterator[Target]:
         """Yield a target for each folder with a HelmRelease that is taken without a deployed sync object."""
@@ -203,13 +223,12 @@ class Deployed:
                 else {file for file in files if parent_folder(file) == folder}
             )
             if files & inputs and self.may_guess(folder) and (self._scope or not sample_rank(folder)):
-                syncer: Object = {"kind": "Kustomization", "metadata": {"name": dns_label(folder)}}
-                yield Target(builder, syncer, "", {"path": folder}, folder)
+                yield assume_target(builder, folder)
 
     def _list_assumptions(self, target: Target) -> Iterator[str]:
         root = target.lineage[-1]
-        if target in self._assumed:
-            yield f"{target.folder or target.file} {_NOT_SHOWN}"
+        if root.is_assumed or target in self._assumed:
+            yield f"{root.folder or root.file} {_NOT_SHOWN}"
         elif root.file and root.file not in self.graph.reached:
             yield f"{root.file} is applied as it is written. No other sync object leads to it."
         if (kind := at(target.source, "sourceRef", "kind")) not in (None, "GitRepository"):

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -10,7 +10,7 @@ from functools import cached_property
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.onboarding._synced.builds import Builder, Built
-from gitops_rollout.onboarding.proposal.layout import sample_rank
+from gitops_rollout.onboarding.proposal.layout import dns_label, sample_rank
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source._application_sets import NotGenerated, generate_applications
 from gitops_rollout.source._sync_overlays import list_sources, title_of
@@ -51,6 +51,11 @@ class Target:
         return [self, *(self.parent.lineage if self.parent else ())]
 
     @property
+    def is_assumed(self) -> bool:
+        """Whether its sync object is made up, because none was found."""
+        return "apiVersion" not in self.syncer
+
+    @property
     def is_flux(self) -> bool:
         return self.syncer["kind"] == "Kustomization"
 
@@ -83,6 +88,14 @@ class Target:
         return self.builder.build_synced(self.folder, self.entries, self.source)
 
 
+def assume_target(builder: Builder, folder: str, namespace: str = "") -> Target:
+    syncer: Object = {
+        "kind": "Kustomization",
+        "metadata": {"name": dns_label(folder), "namespace": namespace},
+    }
+    return Target(builder, syncer, builder.kustomization_file(folder), {"path": folder}, folder)
+
+
 class SyncGraph:
     """The targets of a repository's sync objects."""
 
@@ -101,13 +114,13 @@ class SyncGraph:
         self.gaps.clear()  # only those of deployed objects matter
         for declared in self._declared:
             if not sample_rank(declared.file) and self._is_root(declared):
-                self._follow(declared, None)
+                self._follow_root(declared)
         # Git's version comes first, because a live object may hold values from its parent's Secrets.
         for live in filter(_is_syncer, folders.live):
             if live["kind"] != "ApplicationSet" and all(
                 title_of(live) != target.title for target in self.targets
             ):
-                self._follow(Built("", live), None)
+                self._follow(self._list_targets(Built("", live), None))
         readable = {declared.file for declared in self._declared}
         for path, content in builder.contents.items():
             is_template = is_within(path, builder.charts) or b"ResourceSet" in content
@@ -170,8 +183,29 @@ class SyncGraph:
         paths = {path for parsed in kustomizations for path in parsed.commented_paths}
         return self.builder.list_inputs(paths - listed)
 
-    def _follow(self, declared: Built, parent: Target | None) -> None:
-        for target in self._list_targets(declared, parent):
+    def _follow_root(self, declared: Built) -> None:
+        """The bootstrap object is often not in Git. It would apply the outermost kustomization."""
+        targets = list(self._list_targets(declared, None))
+        folders = [folder for folder, inputs in self._outermost.items() if declared.file in inputs]
+        if folders and not any(declared.file in target.inputs for target in targets):
+            namespace = (
+                "flux-system"
+                if declared.value["kind"] == "Kustomization"
+                else key_of(declared.value).namespace
+            )
+            targets = [assume_target(self.builder, folder, namespace) for folder in folders]
+        self._follow(targets)
+
+    @cached_property
+    def _outermost(self) -> dict[str, frozenset[str]]:
+        """The inputs of each kustomization that no other one lists."""
+        kustomizations = self.builder.kustomizations
+        listed = {path for parsed in kustomizations.values() for path in parsed.resource_paths}
+        folders = sorted(kustomizations.keys() - listed - self.builder.charts.keys())
+        return {folder: self.builder.list_inputs([folder]) for folder in folders if not sample_rank(folder)}
+
+    def _follow(self, targets: Iterable[Target]) -> None:
+        for target in targets:
             identity = (target.title, target.file, target.folder)
             if any(identity == (other.title, other.file, other.folder) for other in target.lineage[1:]):
                 continue
@@ -179,7 +213,7 @@ class SyncGraph:
                 continue
             self.targets.append(target)
             for child in self._list_children(target):
-                self._follow(child, target)
+                self._follow(self._list_targets(child, target))
 
     def _list_children(self, parent: Target) -> Sequence[Built]:
         children = [declared for declared in self._declared if declared.file in parent.inputs]
