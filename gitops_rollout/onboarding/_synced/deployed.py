@@ -143,7 +143,7 @@ class Deployed:
         cause = "no sync object deploys this chart"
         if graph.gaps:
             file, reason = min(graph.gaps.items())
-            cause = f"the release and its values are unknown, because the sync objects in {file} cannot be followed: {reason}"
+            cause = f"its values are unknown, as the sync objects in {file} cannot be followed: {reason}"
         for chart in survey.unreleased_charts:
             if chart not in known and chart not in explained and chart_serves_model(graph.builder, chart):
                 yield LeftOut(chart or ".", f"{cause}. To take it, write a ChartRelease")
