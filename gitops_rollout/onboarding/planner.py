@@ -292,7 +292,7 @@ class _Planner:
     def _explain_left_out(
         self, survey: Survey, units: Sequence[layout.Unit], plan: layout.Layout, deployed: Deployed
     ) -> None:
-        self.left_out += deployed.list_left_out(survey, units, {server.path for server in self.left_out})
+        self.left_out += deployed.list_left_out(survey, units)
         explained = {workload.path for workload in self.left_out} | deployed.takeover.judged
         for unit in units:
             if reason := plan.skipped.get(unit.folder):

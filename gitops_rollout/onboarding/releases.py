@@ -109,7 +109,8 @@ class ReleaseProposer:
         servers = list_servers(source)
         rendered = sorted([*source.specs, *(server.key for server in servers if not server.obstacle)])
         if source.problems:
-            if rendered or source.refused or self._has_workload_template(chart):
+            is_unfetched = source.problems[0].code == "HELM_REMOTE"
+            if rendered or source.refused or is_unfetched or self._has_workload_template(chart):
                 cause = source.problems[0].message
                 self.notes.to_do.append(f"Write a ChartRelease for {chart or './'}. With {values}: {cause}")
                 self.left_out.append(LeftOut(chart or ".", f"its chart is refused with {values}: {cause}"))

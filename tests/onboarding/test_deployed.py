@@ -92,7 +92,7 @@ def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
     assert chat["spec"]["template"]["metadata"] == {"labels": {"app": "chat"}}
 
     user.write({"apps/ai/chat/ks.yaml": files["apps/ai/chat/ks.yaml"].replace("team: ml", "team: ops")})
-    assert holds(user.init()) == {"chat:commonMetadata"}
+    assert holds(user.init("--dry-run")) == {"chat:commonMetadata"}
 
 
 def test_outermost_kustomization_stands_in_for_a_missing_bootstrap_object(user):
@@ -229,7 +229,7 @@ def test_shared_build_is_divided_without_a_change_to_any_object(user, entry, fil
     assert ours.items() <= before.items()
     assert build("apps") == {key: before[key] for key in before.keys() - ours.keys()}
     assert (user.checkout / "apps/kustomization.yaml").read_text().startswith("# This comment stays.")
-    assert user.init()["files"] == {}
+    assert "nothing to add" in run("init").err
 
 
 def test_server_that_cannot_be_separated_is_left_out_until_its_folder_is_named(user):
@@ -318,7 +318,7 @@ def test_later_server_gets_a_warning_until_it_has_a_policy_or_opts_out(user):
         ]
 
     user.has({"specs/chat.yaml": server()})
-    user.init("--commit")
+    user.init("--commit", "--deploy", "install", "--sync", "flux")
     silenced = server("tiny").replace(
         "metadata:\n", "metadata:\n  annotations: {gitops-rollout.io/ungated: 'true'}\n", 1
     )
@@ -326,7 +326,7 @@ def test_later_server_gets_a_warning_until_it_has_a_policy_or_opts_out(user):
     assert warned() == ["specs/coder.yaml"]
     assert list(user.init("--commit")["files"]) == ["specs/coder-rollout.yaml"]
     assert warned() == []
-    assert "Nothing new" in user("init", "--commit").out
+    assert "nothing to add" in run("init", "--commit").err
 
 
 def test_error_of_a_failed_release_is_shown(user):

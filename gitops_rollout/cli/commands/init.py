@@ -123,7 +123,8 @@ def init(
     url = None if source is None else absolute_repository_url(source)
     checkout = locate_checkout(url, Path.cwd())
     earlier = load_run(checkout, config)
-    if checkout and source is None and config.is_file() and earlier.combine(given) == earlier.options:
+    is_repeated = source is None and policy is not False and earlier.combine(given) == earlier.options
+    if is_repeated and checkout and config.is_file():
         _add_missing(
             checkout, config, earlier, form, fetch_charts=fetch_charts, commit=commit, dry_run=dry_run
         )
@@ -301,7 +302,6 @@ def _add_missing(
         ),
         automatic="automatic" in chosen,
         approves_once="approve_once" in chosen,
-        proposes_policies=chosen.get("policy", True),
         frontends=tuple(chosen.get("frontend", ())),
         spare_gpus=chosen.get("spare_gpus"),
         accepts_downtime=chosen.get("accept_downtime", False),
@@ -315,6 +315,15 @@ def _add_missing(
     opened = OpenedSource(pipelines[0].source.branch, DiskTree(checkout.root))
     with console.spinner("Looking at the specs"):
         proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
+    installed = deployment.files if deployment else {}
+    revised = {file: installed[file] for file in installed.keys() - earlier.list_edited()}
+    has_new_files = any(commit or not (checkout.root / path).exists() for path in proposal.files)
+    if not (dry_run or has_new_files or generated != settings or earlier.with_files(revised) != earlier):
+        if form is OutputFormat.TEXT:
+            sections = (("Left out", [*_describe_left_out(proposal)]), ("Next", [*proposal.to_do]))
+            printing.show_sections(section for section in sections if section[1])
+            printing.show_vendoring(proposal)
+        raise BadSettings(f"{config} already exists, and init has nothing to add; edit it, or add an option")
     if earlier.is_unedited(config):
         earlier = replace(earlier, settings=generated)
     steps = NextSteps(proposal, opened.branch, checkout, config, True, commit, deployment)

@@ -30,7 +30,9 @@ def explain_kept(run: EarlierRun, written: Collection[Path]) -> dict[str, str]:
         if run.is_unedited(file)
         else "it was edited, so the new options do not apply to it"
         for file in run.digests
-        if file not in written and os.path.lexists(file) and not _is_permanent(file)
+        if file not in written
+        and os.path.lexists(file)
+        and not (_is_permanent(file) and run.is_unedited(file))
     }
 
 

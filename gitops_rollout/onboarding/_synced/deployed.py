@@ -124,9 +124,7 @@ class Deployed:
             assumed.append(f"{first_few(guessed)} {_NOT_SHOWN}")
         return files
 
-    def list_left_out(
-        self, survey: Survey, units: Sequence[Unit], explained: Collection[str]
-    ) -> Iterator[LeftOut]:
+    def list_left_out(self, survey: Survey, units: Sequence[Unit]) -> Iterator[LeftOut]:
         graph = self.graph
         yield from (*self.takeover.left_out, *self._left_out)
         known = {*graph.reached, *self.takeover.judged, *(file for unit in units for file in unit.files)}
@@ -145,7 +143,11 @@ class Deployed:
             file, reason = min(graph.gaps.items())
             cause = f"its values are unknown, as the sync objects in {file} cannot be followed: {reason}"
         for chart in survey.unreleased_charts:
-            if chart not in known and chart not in explained and chart_serves_model(graph.builder, chart):
+            if (
+                chart not in known
+                and not self.may_guess_release(chart)
+                and chart_serves_model(graph.builder, chart)
+            ):
                 yield LeftOut(chart or ".", f"{cause}. To take it, write a ChartRelease")
 
     def _is_unlisted(self, file: str) -> bool:
