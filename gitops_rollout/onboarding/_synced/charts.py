@@ -1,5 +1,6 @@
 """Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
 
+import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import chain
@@ -14,10 +15,9 @@ from gitops_rollout.onboarding._remote_charts import ChartUse, list_charts
 from gitops_rollout.onboarding._synced.builds import Builder, Built
 from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
 from gitops_rollout.onboarding.policies import read_as_workloads
-from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.source._servers import list_servers
+from gitops_rollout.source._servers import list_servers, mentions_engine
 from gitops_rollout.source.helm.archives import Chart, iter_files
 from gitops_rollout.source.helm.release import resolve_path
 
@@ -84,15 +84,14 @@ def chart_serves_model(builder: Builder, chart: str) -> bool:
         text(at(entry, "name"))
         for entry in sequence(at(_load(builder, f"{chart}/Chart.yaml"), "dependencies"))
     ]
-    values = _load(builder, f"{chart}/values.yaml")
-    templates = (
-        content
-        for path, content in builder.contents.items()
-        if path.startswith(chart) and contains(chart, path)
-    )
-    return any(ChartUse(name, values).serves_model for name in (*names, "")) or any(
-        map(seems_workload, templates)
-    )
+    prefix = posixpath.join(chart, "")
+    contents = [content for path, content in builder.contents.items() if path.startswith(prefix)]
+    values = [_load(builder, f"{chart}/values.yaml")]
+    values += [
+        raw.decode(errors="replace") for raw in contents if b"containers:" in raw and mentions_engine(raw)
+    ]
+    is_named = any(ChartUse(name, values).serves_model for name in (*names, ""))
+    return is_named or any(map(seems_workload, contents))
 
 
 @dataclass

@@ -16,7 +16,7 @@ from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
 from gitops_rollout.source._servers import mentions_engine
 from gitops_rollout.source._sync_overlays import title_of
-from gitops_rollout.source.file_discovery import parent_folder
+from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.sync_folders import SyncFolders
 
 _NOT_SHOWN = "is deployed as it is written, though no sync object shows that."
@@ -129,6 +129,8 @@ class Deployed:
         yield from (*self.takeover.left_out, *self._left_out)
         known = {*graph.reached, *self.takeover.judged, *(file for unit in units for file in unit.files)}
         for path, content in graph.builder.contents.items():
+            if is_within(path, graph.builder.charts):
+                continue
             if (
                 path not in known
                 and mentions_engine(content)
