@@ -7,8 +7,7 @@ import yaml
 
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.onboarding.test_model_servers import VLLM, deployment, service
-from tests.onboarding.test_sync_objects import argo, document, flux, holds
+from tests.onboarding.manifests import VLLM, argo, deployment, document, flux, holds, service
 from tests.programs import program
 from tests.servers.chart_repositories import PublicRegistry, serve
 

@@ -9,28 +9,7 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source._servers import find_server
 from gitops_rollout.source.parsed_source import ObjectKey
 from tests.cli.shell import run
-
-VLLM = {"image": "vllm/vllm-openai:v0.11.0", "args": ["--model", "Qwen/Qwen3-0.6B"]}
-
-
-def deployment(name="chat", container=VLLM, kind="Deployment", **spec):
-    pod = {"containers": [{"name": "server", "ports": [{"containerPort": 8000}], **container}]}
-    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": kind,
-        "metadata": {"name": name, "namespace": "serving"},
-        "spec": {"replicas": 1, "selector": {"matchLabels": {"app": name}}, "template": template, **spec},
-    }
-
-
-def service(name="chat"):
-    return {
-        "apiVersion": "v1",
-        "kind": "Service",
-        "metadata": {"name": name, "namespace": "serving"},
-        "spec": {"selector": {"app": name}, "ports": [{"port": 80, "targetPort": 8000}]},
-    }
+from tests.onboarding.manifests import VLLM, deployment, service
 
 
 def documents(*values):

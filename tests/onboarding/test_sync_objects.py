@@ -3,8 +3,8 @@
 import re
 
 import pytest
-import yaml
 
+from tests.onboarding.manifests import argo, document, flux, holds
 from tests.onboarding.specs import serving
 
 UNPLACED = re.sub(r"\n *namespace: serving|, namespace: serving", "", serving())
@@ -14,27 +14,6 @@ kind: Deployment
 metadata: {name: web, namespace: serving}
 spec: {template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: "web:1"}]}}}
 """
-
-
-def document(version, kind, name, spec, **metadata):
-    return "---\n" + yaml.safe_dump(
-        {"apiVersion": version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
-    )
-
-
-def flux(name, path, namespace="flux-system", **spec):
-    spec = {"path": f"./{path}", "prune": True, "sourceRef": {"kind": "GitRepository", "name": "git"}, **spec}
-    return document("kustomize.toolkit.fluxcd.io/v1", "Kustomization", name, spec, namespace=namespace)
-
-
-def argo(name, path, **spec):
-    spec = {"project": "llm", "source": {"path": path}, "syncPolicy": {"automated": {"prune": True}}, **spec}
-    return document("argoproj.io/v1alpha1", "Application", name, spec)
-
-
-def holds(proposal):
-    found = re.findall(r"`adopt --take`: \w+/(\S+) -n \S+, (\S+):", "\n".join(proposal["toDo"]))
-    return {":".join(parts) for parts in found}
 
 
 def test_folders_and_namespaces_come_from_the_sync_objects(user):

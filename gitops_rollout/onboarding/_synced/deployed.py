@@ -142,8 +142,8 @@ class Deployed:
                         yield leave_out(built, self.explain(path))
         cause = "no sync object deploys this chart"
         if graph.gaps:
-            file, reason = min(graph.gaps.items())
-            cause = f"its values are unknown, as the sync objects in {file} cannot be followed: {reason}"
+            places = first_few(sorted(graph.gaps))
+            cause = f"its values are unknown, because the sync objects in {places} cannot be followed"
         for chart in survey.unreleased_charts:
             if (
                 chart not in known
