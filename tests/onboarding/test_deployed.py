@@ -111,6 +111,18 @@ def test_outermost_kustomization_stands_in_for_a_missing_bootstrap_object(user):
     assert "home is deployed as it is written" in " ".join(proposal["assumed"])
 
 
+def test_assumed_bootstrap_takes_no_server_that_a_sync_object_deploys(user):
+    user.has(
+        {
+            "apps/kustomization.yaml": "resources: [sync.yaml, chat]",
+            "apps/sync.yaml": argo("chat", "apps/chat"),
+            "apps/chat/kustomization.yaml": "resources: [all.yaml]",
+            "apps/chat/all.yaml": server(),
+        }
+    )
+    assert list(user.init()["files"]) == ["rollout-policies/chat-rollout.yaml"]
+
+
 def helm_release(name, image):
     spec = {"chartRef": {"kind": "OCIRepository", "name": "llm"}, "values": {"image": image}}
     return document("helm.toolkit.fluxcd.io/v2", "HelmRelease", name, spec)

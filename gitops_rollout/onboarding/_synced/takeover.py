@@ -84,6 +84,9 @@ class Takeover:
                 objects = target.objects
             except NotBuilt as error:
                 self._graph.unbuilt[target] = error.problem.message
+        if target.is_assumed:
+            known = [other for other in self._graph.targets if not other.is_assumed]
+            objects = [built for built in objects if not any(built.file in other.inputs for other in known)]
         servers = {}
         for built in objects:
             is_release = target.is_chart or built.value.get("kind") == "HelmRelease"

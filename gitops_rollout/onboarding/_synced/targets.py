@@ -223,6 +223,8 @@ class SyncGraph:
             children = [built for built in parent.objects if _is_syncer(built.value)]
         except NotBuilt as error:
             self.unbuilt[parent] = error.problem.message
+        if parent.is_assumed:
+            children = list(filter(self._is_root, children))
         variables: Object = {}
         for reference in sequence(at(parent.source, "postBuild", "substituteFrom")):
             if at(reference, "kind") == "ConfigMap" and (found := self.find_manifest(parent, reference)):
