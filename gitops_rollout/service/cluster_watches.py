@@ -129,6 +129,19 @@ class ClusterWatch:
             is_settling = state.is_in_downtime and status_of(workload).reason == Reason.FOLLOWING
             if workload.change_summary or is_settling:
                 self.change_seen.set()
+        self._request_pass_once_settled(report)
+
+    def _request_pass_once_settled(self, report: Report) -> None:
+        published = (workload.state for workload in report.workloads if workload.change_summary)
+        waits = {
+            state.accepted.parsed_policy.timeouts.settle for state in published if state and state.candidate
+        }
+        for seconds in waits:
+            Thread(target=self._request_pass_after, args=(seconds,), daemon=True).start()
+
+    def _request_pass_after(self, seconds: float) -> None:
+        self.stopped.wait(seconds)
+        self.change_seen.set()
 
     def _listen(self, api_version: str, kind: str, label: str) -> None:
         while self.waiting_for_cluster.wait() and not self.stopped.is_set():

@@ -1,5 +1,8 @@
 """A Deployment under Recreate keeps its name, from opting in to opting out. A load takes ten minutes."""
 
+from queue import Queue
+from types import SimpleNamespace
+
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
@@ -174,6 +177,16 @@ def test_end_of_a_downtime_waits_for_no_poll(owner):
     assert requests_pass(5)
     assert requests_pass(5)
     assert owner.served == "new"
+
+
+def test_published_step_requests_a_pass_when_it_has_settled(owner):
+    waits = Queue()
+    watch = ClusterWatch("test", pytest.fail, pytest.fail, stopped=SimpleNamespace(wait=waits.put))
+    owner.adopt(**RECREATE)
+    owner.write("new")
+    owner.run_until(lambda: owner.started)
+    watch.update_after_pass(Report("test", "", "", (owner.turn(seconds=630),)))
+    assert waits.get(timeout=60) == 10
 
 
 def test_opting_out_and_in_without_a_cluster_restarts_nothing(world):
