@@ -1,6 +1,6 @@
-"""Follow docs/start/production.md from a release that Flux's helm-controller has installed.
+"""Follow docs/start/production.md from a release that Flux's helm-controller or Argo CD has installed.
 
-Flux, the OCI registry, Gitea and Kubernetes' controllers are real.
+The sync tools, the OCI registry, Gitea and Kubernetes' controllers are real.
 """
 
 import shutil
@@ -14,9 +14,9 @@ from tests.commits.application import Application
 from tests.commits.node import CONTROLLERS
 from tests.manual.deployment_team import Team
 from tests.manual.guide import follows
-from tests.manual.production import NAMESPACE, SET_UP, finish_install, open_production
-from tests.servers.chart_repositories import PublicRegistry, serve
-from tests.servers.sync_tools import flux
+from tests.manual.production import NAMESPACE, SET_UP, finish_install, install, open_production
+from tests.servers.chart_repositories import HelmRepository, Registry, serve
+from tests.servers.sync_tools import argocd, flux
 from tests.servers.sync_tools.objects import reference
 from tests.source.helm.charts import chart
 from tests.source.helm.origins import document, kustomization, remote_release
@@ -58,7 +58,12 @@ def sync_object(name, path, **spec):
 
 
 def flux_release(registry, tag, version="0.1.0"):
-    values = {"image": "registry.example.com/llama.cpp:server-1", "tag": str(tag), "zone": "${ZONE}", "host": "${APP}.${DOMAIN}"}
+    values = {
+        "image": "registry.example.com/llama.cpp:server-1",
+        "tag": str(tag),
+        "zone": "${ZONE}",
+        "host": "${APP}.${DOMAIN}",
+    }
     return {f"{APP}/helmrelease.yaml": remote_release(registry.url, version, "", values=values)}
 
 
@@ -86,23 +91,31 @@ def flux_layout():
 
 
 @pytest.fixture
-def registry(tmp_path):
-    path_from("FLUX_HELM_CONTROLLER")  # skips before any server starts
-    with serve(PublicRegistry, tmp_path) as running:
+def registry(tool, tmp_path):
+    path_from("FLUX_HELM_CONTROLLER" if tool == "flux" else "ARGOCD_BINARY")  # skips before any server starts
+    with serve(Registry if tool == "flux" else HelmRepository, tmp_path, has_login=False) as running:
         for version in ("0.1.0", "0.2.0"):
             running.publish(build_chart(), version)
         yield running
 
 
 @pytest.fixture
-def team(registry, guide, populated, tmp_path):
+def team(tool, registry, guide, populated, tmp_path):
     guide.stand_in("docker")
     guide.replace("--commit", "--commit --approve-once --fetch-charts")
     guide.remaining[1] = replace(guide.remaining[1], shown=())  # the page shows a ModelServing
     with open_production(
-        guide, populated, tmp_path, "flux", real=True, kube_controllers=CONTROLLERS, team=Team
+        guide, populated, tmp_path, tool, real=True, kube_controllers=CONTROLLERS, team=Team
     ) as opened:
         yield opened
+
+
+def deploy_with_flux(team, registry):
+    team.create_repository(flux_layout() | flux_release(registry, 1))
+    secrets = {"stringData": {"DOMAIN": DOMAIN, "TOKEN": "hidden-token"}}
+    team.apply(reference("v1", "Secret", "flux-system", "secrets") | secrets)
+    team.sync_folder("cluster", "kubernetes/cluster")
+    team.until(lambda: team.call() == {"1"})
 
 
 def read_others(team):
@@ -117,13 +130,10 @@ def read_others(team):
     return [(live["metadata"]["uid"], live.get("spec") or live["data"]) for live in lives]
 
 
+@pytest.mark.parametrize("tool", ["flux"])
 @follows("start/production.md", *SET_UP)
 def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(registry, guide, team, tmp_path):
-    team.create_repository(flux_layout() | flux_release(registry, 1))
-    secrets = {"stringData": {"DOMAIN": DOMAIN, "TOKEN": "hidden-token"}}
-    team.apply(reference("v1", "Secret", "flux-system", "secrets") | secrets)
-    team.sync_folder("cluster", "kubernetes/cluster")
-    team.until(lambda: team.call() == {"1"})
+    deploy_with_flux(team, registry)
     pods = team.pods()
     others = read_others(team)
 
@@ -164,3 +174,41 @@ def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(reg
     next(None for _ in team.passes() if team.pods() == before[0])
     assert read_others(team) == others
     assert "hidden" not in guide.shell("git fetch -q && git log -p origin/main origin/rollouts")
+
+
+def argocd_application(team, registry, tag):
+    helm = {
+        "valueFiles": ["$specs/values/chat.yaml"],
+        "valuesObject": {"zone": "UTC"},
+        "parameters": [{"name": "tag", "value": str(tag)}],
+    }
+    spec = {
+        "project": "default",
+        "sources": [
+            {"repoURL": registry.url, "chart": "llm", "targetRevision": "0.1.0", "helm": helm},
+            {"repoURL": team.url, "targetRevision": "main", "ref": "specs"},
+        ],
+        "destination": {"server": "https://kubernetes.default.svc", "namespace": NAMESPACE},
+        "syncPolicy": {"automated": {"prune": True, "selfHeal": True}},
+    }
+    return {"apps/chat.yaml": document(*argocd.APPLICATION, "chat", "argocd", spec=spec)}
+
+
+@pytest.mark.parametrize("tool", ["argocd"])
+@follows("start/production.md", *SET_UP)
+def test_application_stays_stopped_below_its_parent_while_its_edits_roll_out(registry, guide, team, tmp_path):
+    values = {"values/chat.yaml": "{host: chat.example, zone: CET, image: 'example.com/llama.cpp:server-1'}"}
+    team.create_repository(values | argocd_application(team, registry, 1))
+    team.apply(reference("v1", "Secret", NAMESPACE, "hub") | {"stringData": {"token": "a"}})
+    team.sync_folder("apps", "apps")
+    team.until(lambda: team.call() == {"1"})
+    pods = team.pods()
+
+    with team.service(install(guide, team, tmp_path)):
+        guide.run()
+    team.run_until("Stable")
+    team.push(argocd_application(team, registry, 2))
+    assert (team.sync_and_call(), team.sync_and_call(), team.pods()) == ({"1"}, {"1"}, pods)
+    team.run_until_served_by("2")
+    team.run_until("Stable")
+    assert (team.sync_and_call(), len(team.pods())) == ({"2"}, 1)

@@ -27,6 +27,8 @@ def _find():
 
 
 class _Charts:
+    has_login = True
+
     def __init__(self, folder, port):
         self.folder = folder
         self.port = port
@@ -55,8 +57,6 @@ class _Charts:
 
 
 class Registry(_Charts):
-    has_login = True
-
     @property
     def url(self):
         return f"oci://127.0.0.1:{self.port}/charts"
@@ -84,10 +84,6 @@ class Registry(_Charts):
         self._run_helm("push", self._pack(files, version), self.url, "--plain-http", *login)
 
 
-class PublicRegistry(Registry):
-    has_login = False
-
-
 class HelmRepository(_Charts):
     @property
     def url(self):
@@ -96,6 +92,7 @@ class HelmRepository(_Charts):
     def start(self):
         self._server = ThreadingHTTPServer(("127.0.0.1", self.port), partial(_Files, directory=self.folder))
         self.requests = self._server.requests = []
+        self._server.has_login = self.has_login
         Thread(target=self._server.serve_forever, args=(0.02,), daemon=True).start()
 
     def stop(self):
@@ -110,7 +107,8 @@ class HelmRepository(_Charts):
 class _Files(SimpleHTTPRequestHandler):
     def do_GET(self):
         self.server.requests.append(self.path)
-        if self.headers["Authorization"] == f"Basic {b64encode(f'{USERNAME}:{PASSWORD}'.encode()).decode()}":
+        login = b64encode(f"{USERNAME}:{PASSWORD}".encode()).decode()
+        if not self.server.has_login or self.headers["Authorization"] == f"Basic {login}":
             super().do_GET()
         else:
             self.send_error(401)
@@ -120,9 +118,10 @@ class _Files(SimpleHTTPRequestHandler):
 
 
 @contextmanager
-def serve(kind, folder):
+def serve(kind, folder, *, has_login=True):
     with reserve_port() as port:
         server = kind(folder / "chart-server", port)
+        server.has_login = has_login
         server.start()
         try:
             yield server

@@ -263,7 +263,9 @@ def _find_obstacles(
         yield Obstacle.NOT_VISIBLE
     if owner.state is not OwnerState.ACTIVE or owner.syncer is None:
         return
-    states = {condition.get("type"): condition.get("status") for condition in conditions_of(owner.syncer.live)}
+    states = {
+        condition.get("type"): condition.get("status") for condition in conditions_of(owner.syncer.live)
+    }
     if owner.name.kind == HELM_RELEASE and states.get("Ready") == "Unknown":
         yield Obstacle.BUSY
     if owner.syncer.objects is None and not is_accepted:
