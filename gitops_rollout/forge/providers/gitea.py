@@ -109,7 +109,8 @@ class Gitea(GitHubStyleClient):
             key=lambda request: request.number,
         )
         for duplicate in open_requests[1:]:
-            self.withdraw(duplicate)
+            # Not `withdraw`: Gitea fails one of two concurrent edits of a body.
+            self._api.request("PATCH", self._path(duplicate), {"state": "closed"}, tolerate=(412,))
         if open_requests:
             return self.revise(open_requests[0], says)
         if response.status == 409:

@@ -38,7 +38,7 @@ def test_group_has_one_pull_request_per_step(fleet: Team) -> None:
     assert first.content.title == "3 workloads (test), step 1: vllm 2"
     assert "| serving/code | 1/3: 1 of 4 groups → vllm 2 |" in first.content.body
     assert "\n- vllm:1\n+ vllm:2\n```" in first.content.body
-    assert f"Previous gate: #{first.number}" in fleet.request().content.body
+    assert f"Previous gate: {fleet.link(first.number)}" in fleet.request().content.body
     assert {image(fleet, name=name) for name in NAMES} == {"vllm:2"}
     with fleet.open() as pipeline:
         shown = {workload.pull_request_url for workload in pipeline.status(fleet.now).workloads}

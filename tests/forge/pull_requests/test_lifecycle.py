@@ -20,7 +20,7 @@ def test_rollout_takes_one_merge_per_gate(asked: Team) -> None:
         asked.settle()
     assert (image(asked), partition(asked), asked.requests()) == ("vllm:2", None, [])
     first, *later = reversed(asked.requests(None))
-    assert "The next gate is #2" in first.content.body
+    assert f"The next gate is {asked.link(2)}" in first.content.body
     assert "Previous gate: #1" in later[0].content.body
 
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
-from gitops_rollout.api.settings.settings import Credentials, OutputSettings
+from gitops_rollout.api.settings.settings import Credentials, ForgeKind, OutputSettings
 from gitops_rollout.ports import NewCommit, RefUpdate
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from tests import gitrepo
@@ -40,6 +40,10 @@ class Team(World):
         """Return the only open pull request."""
         (request,) = self.requests()
         return request
+
+    def link(self, number: int) -> str:
+        """Return the text that links to a pull request."""
+        return f"!{number}" if self.on.terms.kind is ForgeKind.GITLAB else f"#{number}"
 
     def offer(self, image: str) -> None:
         """Commit a new image for chat to the source, and run a pass."""
