@@ -26,7 +26,7 @@ NOT_CODES = {
     *("WORKER", "POLICY", "URI", "DNS", "HTTP"),
     *("LLAMA_ARG_N_PARALLEL", "MAX_MODELS", "MIN_KEY_LENGTH"),
     *("GET", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "CONNECT", "TRACE", "CORS", "TCP", "UDP", "SCTP"),
-    *("VLLM", "SGLANG", "TRTLLM", "DYNAMO"),
+    *("VLLM", "SGLANG", "TRTLLM", "DYNAMO", "CODEOWNERS"),
 }  # fmt: skip
 WITHOUT_CODES = (
     "compat/",

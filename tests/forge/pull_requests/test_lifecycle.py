@@ -21,7 +21,7 @@ def test_rollout_takes_one_merge_per_gate(asked: Team) -> None:
     assert (image(asked), partition(asked), asked.requests()) == ("vllm:2", None, [])
     first, *later = reversed(asked.requests(None))
     assert f"The next gate is {asked.link(2)}" in first.content.body
-    assert "Previous gate: #1" in later[0].content.body
+    assert f"Previous gate: {asked.link(1)}" in later[0].content.body
 
 
 @ON_GITEA
@@ -74,8 +74,8 @@ def test_new_revision_closes_the_old_pull_request_and_links_both(asked: Team) ->
     second = asked.request()
     (old,) = [pull for pull in asked.requests(None) if pull.number == first.number]
     assert old.state is PullRequestState.CLOSED
-    assert f"Replaced by #{second.number}" in old.content.body
-    assert f"Previous gate: #{first.number}" in second.content.body
+    assert f"Replaced by {asked.link(second.number)}" in old.content.body
+    assert f"Previous gate: {asked.link(first.number)}" in second.content.body
 
 
 @ON_GITEA

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.api.pull_request import PullRequestState
+from gitops_rollout.api.pull_request import PullRequestContent, PullRequestState
 from gitops_rollout.api.settings.settings import ForgeKind
 from tests.forge.support import gitea_testbed
 from tests.forge.support.fake_testbeds import TOKEN
@@ -25,6 +25,7 @@ def solo(ground, tmp_path):
     return team
 
 
+@pytest.mark.any_forge
 def test_the_owner_declines_retries_approves_and_aborts(solo):
     solo.on.forge.withdraw(solo.request())
     solo.poll()
@@ -48,3 +49,14 @@ def test_a_closing_with_only_a_note_as_in_earlier_releases_declines_nothing(solo
     assert "closed by gitops-rollout" not in closed.content.body
     solo.poll(Command.RETRY)
     assert solo.request().number == closed.number
+
+
+@pytest.mark.parametrize("ground", ["gitea"], indirect=True)
+def test_gitea_names_the_owner_as_closer_and_reopens_no_outdated_head(ground):
+    ground.token.write_text(ground.server.token(MEL, *gitea_testbed.SCOPES))
+    ground.push("topic")
+    request = ground.forge.propose("topic", PullRequestContent("A gate", ""))
+    ground.shut(MEL, request.number)
+    assert ground.forge.closed_by(ground.forge.find("topic")) == MEL
+    ground.push("topic", "another line\n")
+    assert not ground.forge.reopen(ground.forge.find("topic"))
