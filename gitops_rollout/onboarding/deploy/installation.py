@@ -11,6 +11,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.forge._code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
 from gitops_rollout.onboarding.deploy._applied_kinds import list_resources
@@ -122,7 +123,7 @@ def build_installation(  # noqa: PLR0913
     kubectl = shlex.join(
         ["kubectl", *(f"--{name}={text(home[name])}" for name in ("kubeconfig", "context") if name in home)]
     )
-    scripts = _protection_scripts(pipelines, notes)
+    scripts = _protection_scripts(pipelines, source, notes)
     files |= scripts
     files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(here.values()), kubectl)
     files[shipped.KUSTOMIZATION] = emit(shipped.kustomization(resources=[*resources, *here]), sort=False)
@@ -176,7 +177,9 @@ def _plan_sync(  # noqa: PLR0913
     return setups
 
 
-def _protection_scripts(pipelines: Sequence[Pipeline], notes: Notes) -> dict[str, str]:
+def _protection_scripts(
+    pipelines: Sequence[Pipeline], source: SourceFiles | None, notes: Notes
+) -> dict[str, str]:
     """Return one script for each output branch on a forge."""
     names: dict[str, str] = {}
     for pipeline in pipelines:
@@ -186,6 +189,9 @@ def _protection_scripts(pipelines: Sequence[Pipeline], notes: Notes) -> dict[str
             )
         else:
             notes.to_do += filter(None, [_PLAN_LIMITS.get(pipeline.forge.kind)])
+            unasked = describe_unasked_owners(source.base, source.commit, pipeline.forge) if source else ""
+            if unasked and unasked not in notes.to_do:
+                notes.to_do.append(unasked)
             script = protection_script(pipeline.forge, pipeline.output.branch, None)
             names.setdefault(script, f"protect-branch-{pipeline.name}.sh" if names else "protect-branch.sh")
     return {name: script for script, name in names.items()}
