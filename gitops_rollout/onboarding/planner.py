@@ -195,12 +195,13 @@ class _Planner:
         if not files.has_files(""):
             return []
         pipeline = parse_pipeline(self.request.pipeline)
-        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, self._read_live_objects())
+        cluster = self._read_named_cluster()
+        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, cluster.objects)
         survey = Survey(files, pipeline, self.request.paths, sync_folders)
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
             survey = usual if any(unit.may_hold_workloads for unit in usual.units) else survey
-        deployed = Deployed(survey, sync_folders, self.request, self.notes)
+        deployed = Deployed(survey, sync_folders, self.request, self.notes, cluster)
         releases = ReleaseProposer(
             survey, self.request, self.notes, self.left_out, may_guess=deployed.may_guess_release
         )
@@ -225,14 +226,21 @@ class _Planner:
             absent = f"No model server. Put yours into {folder}/."
             if survey.charts:
                 absent += " For a chart, that is a ChartRelease with its values (docs/guides/helm.md)."
+            if any(
+                value["kind"] == "HelmRelease" or at(value, "spec", "source", "chart")
+                for value in sync_folders.objects
+            ):
+                absent += " If a remote chart renders one, add --context, or name its folder with --path."
             self.notes.found.append("No workload can be taken as it is." if self.left_out else absent)
         return plan.environments
 
-    def _read_live_objects(self) -> tuple[Object, ...]:
-        """Return the objects of the cluster that the user named without a pipeline, if any."""
+    def _read_named_cluster(self) -> ClusterFacts:
+        """Read the cluster that the user named without a pipeline, or that of the only existing pipeline."""
         fields = self.request.clusters.get("")
         cluster = parse_pipeline({**self.request.pipeline, "cluster": fields}).cluster if fields else None
-        return self.read_cluster(cluster).objects if cluster else ()
+        if self.request.extends and len(self.request.pipelines) == 1:
+            cluster = self.request.pipelines[0].cluster
+        return self.read_cluster(cluster) if cluster and cluster.context else ClusterFacts()
 
     def _explain_hand_over(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for transfer in review.transfers:

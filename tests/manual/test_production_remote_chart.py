@@ -59,7 +59,6 @@ def sync_object(name, path, **spec):
 
 def flux_release(registry, tag, version="0.1.0"):
     values = {
-        "image": "registry.example.com/llama.cpp:server-1",
         "tag": str(tag),
         "zone": "${ZONE}",
         "host": "${APP}.${DOMAIN}",
@@ -197,7 +196,7 @@ def argocd_application(team, registry, tag):
 @pytest.mark.parametrize("tool", ["argocd"])
 @follows("start/production.md", *SET_UP)
 def test_application_stays_stopped_below_its_parent_while_its_edits_roll_out(registry, guide, team, tmp_path):
-    values = {"values/chat.yaml": "{host: chat.example, zone: CET, image: 'example.com/llama.cpp:server-1'}"}
+    values = {"values/chat.yaml": "{host: chat.example, zone: CET}"}
     team.create_repository(values | argocd_application(team, registry, 1))
     team.apply(reference("v1", "Secret", NAMESPACE, "hub") | {"stringData": {"token": "a"}})
     team.sync_folder("apps", "apps")

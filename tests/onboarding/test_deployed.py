@@ -9,7 +9,8 @@ from tests import gitrepo
 from tests.cli.shell import run
 from tests.onboarding.manifests import VLLM, argo, deployment, document, flux, holds, service
 from tests.programs import program
-from tests.servers.chart_repositories import PublicRegistry, serve
+from tests.servers.chart_repositories import HelmRepository, Registry, serve
+from tests.source.helm.origins import remote_release
 
 pytestmark = pytest.mark.usefixtures("tools")
 
@@ -130,10 +131,11 @@ def helm_release(name, image):
 
 @pytest.fixture(scope="module")
 def registry(tmp_path_factory):
-    with serve(PublicRegistry, tmp_path_factory.mktemp("charts")) as running:
+    with serve(Registry, tmp_path_factory.mktemp("charts"), has_login=False) as running:
         yield running
 
 
+@pytest.mark.slow
 def test_remote_chart_is_fetched_on_request_and_keeps_its_pinned_version(user, registry):
     spec = {"url": f"{registry.url}/llm", "ref": {"tag": "0.1.0"}, "insecure": True}
     app = document("source.toolkit.fluxcd.io/v1", "OCIRepository", "llm", spec)
@@ -158,6 +160,33 @@ def test_remote_chart_is_fetched_on_request_and_keeps_its_pinned_version(user, r
     assert [workload["name"] for workload in proposal["workloads"]] == ["chat", "coder"]
     assert "SECRET" in reasons(proposal)["hidden"]
     assert release.read_text() == pinned
+
+
+ROUTE = """{{ $v1 := .Capabilities.APIVersions.Has (printf "gateway.networking.k8s.io/v1/%s" "HTTPRoute") }}
+apiVersion: gateway.networking.k8s.io/{{ ternary "v1" "v1alpha2" $v1 }}
+kind: HTTPRoute
+metadata: {name: docs}
+"""
+
+
+@pytest.mark.slow
+def test_teams_own_private_chart_is_taken_by_its_folder_with_the_apis_that_it_tests_for(user, tmp_path):
+    with serve(HelmRepository, tmp_path) as private:
+        private.publish(CHART | {"charts/llm/templates/route.yaml": ROUTE})
+        user.has(flux_layout(remote_release(private.url)))
+        options = ("--path", "apps/ai/chat", "--fetch-charts", "--commit")
+        assert "--chart-login" in run("init", *options).out
+        user.init(*options, "--chart-login", f"{private.url}={private.folder}")
+        assert list(publish(user)) == ["ai/chat"]
+        route = gitrepo.git(user.origin, "grep", "-h", "^apiVersion: gateway", "rollouts")
+        assert route.strip().endswith("/v1")
+
+        release = user.checkout / "rollout-overlays/chat/chat-release.yaml"
+        release.write_text(release.read_text().partition("  apiVersions:")[0])
+        assert (
+            "HELM_API_MISSING"
+            in run("validate", "--config", "gitops-rollout.yaml", "rollout-overlays/chat").err
+        )
 
 
 def application_set(generator, source):

@@ -103,6 +103,7 @@ def init(
     image: options.Image = None,
     sync: options.Sync = None,
     fetch_charts: options._FetchCharts = False,
+    chart_login: options._ChartLogin = None,
 ) -> None:
     """Write settings and propose a canary policy.
 
@@ -152,6 +153,7 @@ def init(
     credentials = options.parse_credentials(password_file, github_app, key_file)
     authority: Object = {"caFile": options.absolute(ca_file)} if ca_file else {}
     optional: Object = {
+        "chartRepositories": options._parse_chart_logins(chart_login or ()) or None,
         "kthena": _text(parse_kthena_option(kthena)),
         "dynamo": _text(parse_dynamo_option(dynamo)),
         "dynamoVersion": parse_dynamo_version_option(dynamo_version),

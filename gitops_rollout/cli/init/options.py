@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from gitops_rollout.api.gateway_profiles import PROFILES
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.locations import normalize_folder
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cli.options import expand_home, parsing_option
@@ -117,6 +117,15 @@ _FetchCharts = Annotated[
         "--fetch-charts", None, _POLICY, "Fetch the remote charts of model servers, and let passes do so"
     ),
 ]
+_ChartLogin = Annotated[
+    list[str] | None,
+    _option(
+        "--chart-login",
+        "URL=FOLDER",
+        _POLICY,
+        "Allow a private chart repository; FOLDER has username and password, or ca.crt",
+    ),
+]
 AcceptDowntime = Annotated[
     bool | None,
     _option(
@@ -154,6 +163,22 @@ DryRun = Annotated[bool, typer.Option("--dry-run", help="Print the files instead
 
 def absolute(file: Path | None) -> str | None:
     return None if file is None else str(expand_home(file).absolute())
+
+
+def _parse_chart_logins(logins: Sequence[str]) -> list[Json]:
+    """Return the entries of `chartRepositories`. Raises BadSettings."""
+    entries: list[Json] = []
+    names = {"usernameFile": "username", "passwordFile": "password", "caFile": "ca.crt"}
+    for login in logins:
+        url, _, folder = login.partition("=")
+        paths = {field: Path(folder, name).expanduser() for field, name in names.items()}
+        files = {field: str(path.absolute()) for field, path in paths.items() if folder and path.is_file()}
+        if not files:
+            raise BadSettings(
+                "--chart-login: write URL=FOLDER, with the files username and password, or ca.crt"
+            )
+        entries.append({"url": url, **files})
+    return entries
 
 
 def parse_credentials(password_file: Path | None, app: str | None, key_file: Path | None) -> Object | None:

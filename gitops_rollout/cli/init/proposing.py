@@ -78,7 +78,7 @@ class Proposer:
         request = replace(request, pipeline={**request.pipeline, "source": source})
         allowed = (
             sequence(at(fields, "chartRepositories"))
-            for fields in sequence(request.settings.get("pipelines"))
+            for fields in (*sequence(request.settings.get("pipelines")), request.pipeline)
         )
         if repositories := {str(at(entry, "url")): entry for entries in allowed for entry in entries}:
             request = replace(

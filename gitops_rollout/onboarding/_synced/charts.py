@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import ChartRepository, Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits
@@ -15,11 +16,21 @@ from gitops_rollout.onboarding._remote_charts import ChartUse, list_charts
 from gitops_rollout.onboarding._synced.builds import Builder, Built
 from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
 from gitops_rollout.onboarding.policies import read_as_workloads
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source._servers import list_servers, mentions_engine
-from gitops_rollout.source.helm.archives import Chart, iter_files
-from gitops_rollout.source.helm.release import resolve_path
+from gitops_rollout.source.helm.archives import Chart
+from gitops_rollout.source.helm.capabilities import _list_mentioned_apis
+from gitops_rollout.source.helm.chart_files import parse_chart_files
+from gitops_rollout.source.helm.release import NotRendered, resolve_path
+from gitops_rollout.source.helm.runner import ChartInput
+
+_COMMON_APIS = {
+    "gateway.networking.k8s.io/v1": ("HTTPRoute", "GRPCRoute"),
+    "monitoring.coreos.com/v1": ("ServiceMonitor", "PodMonitor", "PrometheusRule"),
+}
+"""Charts often test for these. Any other API that matters gets the warning HELM_API_MISSING."""
 
 
 class NotReleased(Exception):
@@ -98,6 +109,7 @@ def chart_serves_model(builder: Builder, chart: str) -> bool:
 class ReleaseWriter:
     builder: Builder
     may_fetch: bool
+    cluster: ClusterFacts
     repositories: list[ChartRepository] = field(default_factory=list)
     """Those that the accepted releases need, and that the settings do not allow yet."""
 
@@ -126,15 +138,40 @@ class ReleaseWriter:
         if missing and not self.may_fetch:
             raise NeedsFetching(f"its chart needs {missing[0].url}, which only --fetch-charts contacts")
         pipeline = replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
-        _check_release(files, pipeline, path)
-        self.repositories += [entry for entry in missing if entry not in self.repositories]
         releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
-        (located,) = (located for located in releases.located if located.file == path)
-        pins = {text(pin["name"]): pin for pin in _list_versions(releases.read_chart(located.release))}
+        for located in (located for located in releases.located if located.file == path):
+            try:
+                release["spec"] = {
+                    "from": reference,
+                    **self._describe_installed(releases.read_chart(located.release)),
+                }
+            except NotRendered as error:
+                hint = ". If it needs a login, add --chart-login" if error.is_transient else ""
+                raise NotReleased(f"{_refusal(error.problem)}{hint}") from None
+        _check_release(files.with_files({path: emit(release)}), pipeline, path)
+        self.repositories += [entry for entry in missing if entry not in self.repositories]
         header = (
             "# The pinned versions keep the running pods' labels. Leave them when the chart is updated.\n"
         )
-        return header + emit(with_at(release, ("spec", "pinnedVersions"), [*pins.values()]), sort=False)
+        return header + emit(release, sort=False)
+
+    def _describe_installed(self, chart: Chart) -> Object:
+        """Return the fields with which a chart renders as it does in the cluster."""
+        pins = {text(pin["name"]): pin for pin in _list_versions(chart)}
+        tested = {"/".join(api.split("/")[:2]) for api in _list_mentioned_apis(ChartInput(chart, ()))}
+        served = {*self.cluster.served, *self.cluster.forbidden}
+        apis: list[Json] = []
+        for api, kinds in _COMMON_APIS.items():
+            if api in tested and (not served or served.intersection(kinds)):
+                apis += [api, *(f"{api}/{kind}" for kind in kinds)]
+        nodes = self.cluster.optional.get("Node", ())
+        versions = (text(at(node, "status", "nodeInfo", "kubeletVersion")) for node in nodes)
+        fields: Object = {
+            "pinnedVersions": [*pins.values()],
+            "apiVersions": apis,
+            "kubeVersion": max(versions, default=""),
+        }
+        return {name: value for name, value in fields.items() if value}
 
     def _list_missing(self, survey: Survey) -> list[ChartRepository]:
         allowed = tuple(f"{entry.url}/" for entry in survey.pipeline.chart_repositories)
@@ -154,6 +191,10 @@ class ReleaseWriter:
         ]
 
 
+def _refusal(problem: Problem) -> NotReleased:
+    return NotReleased(f"its release is refused with {problem.code}: {problem.message}")
+
+
 def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:
     source = files.read(pipeline)
     servers = [server for server in list_servers(source) if server.file == path]
@@ -161,7 +202,7 @@ def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:
         source = read_as_workloads(files, pipeline, keys)
     for problem in source.problems:
         if problem.file == path:
-            raise NotReleased(f"its release is refused with {problem.code}: {problem.message}")
+            raise _refusal(problem)
     if all(source.specs.file(key) != path for key in source.specs):
         raise NotReleased(
             servers[0].obstacle if servers else "with its values, the chart renders no model server"
@@ -169,11 +210,18 @@ def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:
 
 
 def _list_versions(chart: Chart) -> Iterator[Object]:
-    """Yield the versions of a chart's dependencies, and then its own."""
-    for path, raw in sorted(iter_files(chart), key=lambda file: -len(file[0])):
-        fields = mapping(load_single_or_none(raw, Limits())) if f"/{path}".endswith("/Chart.yaml") else {}
-        if fields.get("name") and fields.get("type") != "library":
-            yield {name: str(fields[name]) for name in ("name", "version", "appVersion") if fields.get(name)}
+    """Yield the versions of a chart's dependencies, under their aliases, and then its own."""
+    by_folder = parse_chart_files(chart)
+    dependencies = [entry for fields in by_folder.values() for entry in sequence(at(fields, "dependencies"))]
+    for folder in sorted(by_folder, key=len, reverse=True):
+        fields = mapping(by_folder[folder])
+        name = fields.get("name")
+        if not name or fields.get("type") == "library":
+            continue
+        versions = {key: str(fields[key]) for key in ("version", "appVersion") if fields.get(key)}
+        aliases = [at(entry, "alias") for entry in dependencies if folder and at(entry, "name") == name]
+        for alias in aliases or [name]:
+            yield {"name": alias or name, **versions}
 
 
 def _load(builder: Builder, path: str) -> Json:

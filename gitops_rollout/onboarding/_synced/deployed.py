@@ -10,6 +10,7 @@ from gitops_rollout.onboarding._synced.charts import chart_serves_model
 from gitops_rollout.onboarding._synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding._synced.targets import SyncGraph, Target, assume_target
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import SAMPLE_REASON, Unit, contains, sample_rank
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -25,12 +26,14 @@ _NOT_SHOWN = "is deployed as it is written, though no sync object shows that."
 class Deployed:
     """The planner's view of the sync objects."""
 
-    def __init__(self, survey: Survey, folders: SyncFolders, request: Request, notes: Notes) -> None:
+    def __init__(
+        self, survey: Survey, folders: SyncFolders, request: Request, notes: Notes, cluster: ClusterFacts
+    ) -> None:
         self._scope = survey.scope
         self._pipelines = request.pipelines
         self._notes = notes
         self.graph = graph = SyncGraph(Builder(survey.files, survey.pipeline), folders)
-        self.takeover = takeover = Takeover(graph, survey, request)
+        self.takeover = takeover = Takeover(graph, survey, request, cluster)
         takeover.add(graph.targets)
         # The sync objects of other clusters are unknown if this one's are not in Git.
         self._guesses = (

@@ -11,6 +11,7 @@ from itertools import count
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.sync_tools.owners import marks_of
 from gitops_rollout.kinds.registry import known_kinds
 from gitops_rollout.onboarding._remote_charts import FETCH_COMMAND
 from gitops_rollout.onboarding._synced import charts
@@ -18,6 +19,7 @@ from gitops_rollout.onboarding._synced.builds import Built, index_objects
 from gitops_rollout.onboarding._synced.overlays import BUILD_FOLDER, NotReproduced, OverlayWriter, Take
 from gitops_rollout.onboarding._synced.targets import SyncGraph, Target
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import contains, dns_label, environment_of
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.survey import Survey
@@ -36,12 +38,18 @@ _RELEASE_KINDS = ("HelmRelease", "Application")
 class Takeover:
     """Decides for each target through which folders, new or the user's, a pipeline reads its servers."""
 
-    def __init__(self, graph: SyncGraph, survey: Survey, request: Request) -> None:
+    def __init__(self, graph: SyncGraph, survey: Survey, request: Request, cluster: ClusterFacts) -> None:
         self._graph = graph
         self._builder = graph.builder
         self._survey = survey
         self._request = request
-        self.releases = charts.ReleaseWriter(graph.builder, request.fetches_charts)
+        self.releases = charts.ReleaseWriter(graph.builder, request.fetches_charts, cluster)
+        self._live_releases = {
+            (mark.kind, mark.name)
+            for workload in cluster.workloads.values()
+            for mark in marks_of(workload)
+            if mark.kind in _RELEASE_KINDS
+        }
         self.takes: list[tuple[Target, Take]] = []
         self.left_out: list[LeftOut] = []
         self.judged: set[str] = set()
@@ -79,7 +87,8 @@ class Takeover:
         """Return the workloads, and the releases that seem to render one."""
         contents = [self._builder.contents.get(path, b"") for path in target.inputs]
         objects = [Built(target.file, target.syncer)] if target.is_chart else []
-        if any(mentions_engine(raw) or mentions_workload(raw) or b"GitRepository" in raw for raw in contents):
+        is_chosen = bool(self._request.paths) and self._is_only_choice(target)
+        if (is_chosen and not target.is_chart) or any(map(self._may_lead_to_server, contents)):
             try:
                 objects = target.objects
             except NotBuilt as error:
@@ -92,10 +101,30 @@ class Takeover:
             is_release = target.is_chart or built.value.get("kind") == "HelmRelease"
             is_wanted = not self._survey.scope or self._is_named(built.file, target.folder)
             if is_wanted and (
-                charts.serves_model(target, built.value) if is_release else self.is_server(built.value)
+                self._renders_server(target, built.value) if is_release else self.is_server(built.value)
             ):
                 servers[key_of(built.value, target.namespace or "default")] = built
+        # Neither its name nor its values may reveal the engine of a team's own chart.
+        releases = [built for built in objects if target.is_chart or built.value.get("kind") == "HelmRelease"]
+        if is_chosen and not servers and len(releases) == 1:
+            return {key_of(releases[0].value, target.namespace or "default"): releases[0]}
         return servers
+
+    def _is_only_choice(self, target: Target) -> bool:
+        """Return whether a `--path` leads to this target and to no other."""
+        places = [other.file if other.is_chart else other.folder for other in self._graph.targets]
+        own = target.file if target.is_chart else target.folder
+        return any(
+            [place for place in places if contains(path, place)] == [own] for path in self._request.paths
+        )
+
+    def _may_lead_to_server(self, raw: bytes) -> bool:
+        is_live = b"HelmRelease" in raw and any(name.encode() in raw for _, name in self._live_releases)
+        return is_live or mentions_engine(raw) or mentions_workload(raw) or b"GitRepository" in raw
+
+    def _renders_server(self, target: Target, release: Object) -> bool:
+        key = key_of(release)
+        return (key.kind, key.name) in self._live_releases or charts.serves_model(target, release)
 
     def _is_named(self, *paths: str) -> bool:
         return any(

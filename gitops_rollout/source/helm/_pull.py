@@ -104,5 +104,5 @@ def _encode(login: Sequence[str]) -> str:
 
 
 def _failure(chart: RemoteChart, reason: str) -> NotRendered:
-    message = f"{chart} cannot be fetched: {reason}. The release stays as published until that works"
+    message = f"{chart} cannot be fetched: {reason}"
     return NotRendered("HELM_FAILED", message, is_transient=True)

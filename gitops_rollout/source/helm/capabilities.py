@@ -7,13 +7,15 @@ rendered again with the other APIs that it mentions. A test that the values turn
 import re
 from collections.abc import Callable, Iterator, Sequence
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.source.helm.archives import iter_files
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.runner import ChartInput
 
-_API = re.compile(rb"""(?<=[\s"'`])[-a-z0-9]+(?:\.[-a-z0-9]+)+/v\d\w*(?:/[A-Z]\w*)?(?![-./\w])""")
+_API = re.compile(rb"""(?<=[\s"'`])[-a-z0-9]+(?:\.[-a-z0-9]+)+/v\d\w*(?:/[A-Z]\w*)?(?:(?![-./\w])|(?=/%))""")
 _TEST = re.compile(rb"(?i)APIVersions")
+_PRERELEASE = re.compile(r"(?<=\d)(alpha|beta)\d+/")
 _MAX_APIS = 200
 _MAX_SINGLE_TRIALS = 12
 
@@ -25,7 +27,9 @@ def warn_of_missing_apis(
     given: ChartInput, listed: Sequence[str], objects: Sequence[RenderedObject], render_with: RenderWith
 ) -> Iterator[Problem]:
     """Yield a warning for each API that would add to the rendered `objects`."""
-    apis = [api for api in _list_mentioned_apis(given) if api not in listed][:_MAX_APIS]
+    mentioned = _list_mentioned_apis(given)
+    yield from _warn_of_older_versions(mentioned, objects, render_with)
+    apis = [api for api in mentioned if api not in listed][:_MAX_APIS]
     if not apis:
         return
     known = {found.describe() for found in objects}
@@ -42,6 +46,22 @@ def warn_of_missing_apis(
             yield _warning(added, api)
     if added := list_added(with_all):
         yield _warning(added, f"some of {', '.join(apis[:_MAX_SINGLE_TRIALS])}")
+
+
+def _warn_of_older_versions(
+    mentioned: Sequence[str], objects: Sequence[RenderedObject], render_with: RenderWith
+) -> Iterator[Problem]:
+    """Warn if the chart falls back to an alpha or beta version, which the cluster may not serve."""
+
+    def list_apis(rendered: Sequence[RenderedObject] | None) -> set[str]:
+        return {f"{at(found.value, 'apiVersion')}/{found.kind}" for found in rendered or ()}
+
+    for api in sorted(api for api in list_apis(objects) if _PRERELEASE.search(api))[:_MAX_SINGLE_TRIALS]:
+        stable = _PRERELEASE.sub("/", api)
+        tests = [stable, stable.rpartition("/")[0]]
+        if any(test in mentioned for test in tests) and stable in list_apis(render_with(tests)):
+            message = f"the chart falls back to {api}. If the cluster serves it, add {' and '.join(tests)}"
+            yield Problem(path="spec.apiVersions", code="HELM_API_MISSING", message=message)
 
 
 def _list_mentioned_apis(given: ChartInput) -> list[str]:
