@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import iter_strings
@@ -13,9 +13,10 @@ from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 PARTS = ("others", "services", "cluster")
 """The folders whose objects Flux may substitute in. A revision is always published in full."""
+_PARENT_LABEL = "kustomize.toolkit.fluxcd.io/name"
 
 
-def merge_post_builds(owners: Sequence[Object], namespace: str) -> Object:
+def merge_post_builds(owners: Sequence[Object], namespace: str, *, is_for_git: bool = True) -> Object:
     """Return the `postBuild` for Kustomizations in a namespace. They can read only its Secrets."""
     merged: Object = {}
     values: Object = {}
@@ -23,7 +24,9 @@ def merge_post_builds(owners: Sequence[Object], namespace: str) -> Object:
     for owner in owners:
         post_build = mapping(at(owner, "spec", "postBuild"))
         merged = post_build | merged
-        values = mapping(post_build.get("substitute")) | values
+        # A parent may have filled these values in from a Secret.
+        if not (is_for_git and at(owner, "metadata", "labels", _PARENT_LABEL)):
+            values = mapping(post_build.get("substitute")) | values
         if key_of(owner).namespace == namespace:
             references += [
                 entry for entry in sequence(post_build.get("substituteFrom")) if entry not in references
@@ -55,14 +58,14 @@ def check_variables(
                 f"`{SUBSTITUTE}: disabled`"
             )
         return ""
-    if copied := [
-        key for key in undeclared if pipeline.apply or not _only_passes_through(key, pipeline, source)
-    ]:
-        return (
-            f"the pipeline itself needs the variables of {_name(copied)}. Copy this field into the "
-            "annotation gitops-rollout.io/post-build of their kustomization.yaml"
-        )
     content = " ".join(iter_strings([*using.values()]))
+    carried = with_at(owner, ("spec", "postBuild"), merge_post_builds([owner], key_of(owner).namespace))
+    needed = [key for key in undeclared if pipeline.apply or not _only_passes_through(key, pipeline, source)]
+    if needed or (using and not _covers(carried, owner, content)):
+        return (
+            f"the pipeline itself needs the variables of {_name(needed or [*using])}. Copy this field, as "
+            "Git has it, into the annotation gitops-rollout.io/post-build of their kustomization.yaml"
+        )
     rivals = [peer for peer in peers if _conflicts(owner, peer, content)]
     if using and rivals:
         return (

@@ -65,7 +65,7 @@ class LiveVariables:
             value for value in self._kustomizations if at(value, "spec", "postBuild", "substituteFrom")
         )
         namespace = next((key_of(value).namespace for value in reading), "")
-        post_build = merge_post_builds(self._kustomizations, namespace)
+        post_build = merge_post_builds(self._kustomizations, namespace, is_for_git=False)
         values = {}
         for entry in sequence(post_build.get("substituteFrom")):
             kind = text(at(entry, "kind"))

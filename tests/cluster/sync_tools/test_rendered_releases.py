@@ -119,3 +119,18 @@ def test_post_build_is_carried_beside_its_secret_and_never_to_a_workloads_folder
     assert (spec["targetNamespace"], "postBuild" in spec) == ("serving", False)
     assert patch["target"]["labelSelector"].endswith("in (others, services, cluster)")
     assert yaml.safe_load(patch["patch"])["spec"] == {"postBuild": POST_BUILD}
+
+
+def test_value_that_a_parent_may_have_taken_from_a_secret_is_not_written():
+    child = make(
+        "Kustomization",
+        [RELEASE_ID],
+        path="./apps/chat",
+        postBuild={"substitute": {"DOMAIN": "hidden.example"}},
+    )
+    child["metadata"]["labels"] = {"kustomize.toolkit.fluxcd.io/name": "apps"}
+    setup = build_sync_setup(
+        SyncTool.FLUX, PIPELINE, ClusterFacts(objects=(child,)), is_alone=True, source=source_of(OPEN)
+    )
+    assert "hidden" not in str(setup.objects)
+    assert [hold.field for owner in survey(release(), child).owners for hold in owner.holds] == ["postBuild"]
