@@ -17,6 +17,7 @@ FORGE = FIRST_FORGE_FORMAT | {
     "refused": {"label": [1.0, "no"]},
     "rollouts": {},
     "idle": {"7": ["version", 2.5]},
+    "merges": {},
 }
 PASS = {
     "settings": "digest",

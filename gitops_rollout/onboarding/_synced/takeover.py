@@ -349,7 +349,7 @@ def _with_patch(take: Take, target: Target, file: str) -> Take:
     if not take.patch:
         return take
     task = (
-        f"Once `adopt` says that the pruning of {target.title} is off, and not before, "
-        f"run `git apply --index {shlex.quote(file)}`, commit and push."
+        f"Once `adopt` says that the pruning of {target.title} is off, or `adopt --take` has succeeded, "
+        f"and not before, run `git apply --index {shlex.quote(file)}`, commit and push."
     )
     return replace(take, files={**take.files, file: take.patch}, tasks=[task, *take.tasks])

@@ -86,7 +86,7 @@ def read_helm_release(
 
 def _check_fields(manifest: Object) -> None:
     for path in _list_unknown_fields(manifest):
-        raise unsupported(f"spec.{path}", "this release of gitops-rollout does not know the field")
+        raise unsupported(f"spec.{path}", "the field is unknown. Correct or remove it")
     if at(manifest, "spec", "upgrade", "preserveValues"):
         raise unsupported(
             "spec.upgrade.preserveValues", "earlier values are not in Git. State them all, and remove it"
