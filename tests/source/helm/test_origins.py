@@ -126,6 +126,9 @@ def test_application_may_come_from_an_application_set(repo):
         (flux(valuesFrom=[{"kind": "ConfigMap", "name": "elsewhere"}]), "not among the pipeline's objects"),
         (flux(upgrade={"preserveValues": True}), "preserveValues"),
         (flux(future=1), "spec.future"),
+        (flux(valuesFrom={"kind": "ConfigMap", "name": "base"}), "spec.valuesFrom must be a list"),
+        (argocd(valueFiles="gpu.yaml"), "helm.valueFiles must be a list"),
+        (argocd(OWN | {"valuesObject": {}}), "no field 'valuesObject'"),
         (flux(postRenderers=[{"kustomize": {"patches": [{"path": "patch.yaml"}]}}]), "postRenderers"),
         (flux() | {"flux/sources.yaml": ""}, "no GitRepository specs"),
         (

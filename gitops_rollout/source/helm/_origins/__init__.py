@@ -1,6 +1,6 @@
 """Render the HelmRelease or Application that a ChartRelease names under `from`, as its own tool would.
 
-`lookup` finds that object and those that it refers to. `flux` and `argocd` translate it into a `Release`, and
-refuse what cannot be reproduced. `inputs` and `post_rendering` do the tools' work before and after helm, and
-`variables` carries the variables that only Flux knows through the chart.
+`lookup` finds that object and those that it refers to. `shapes` checks it, and `flux` and `argocd` translate
+it into a `Release`, or refuse what cannot be reproduced. `inputs` and `post_rendering` do the tools' work
+before and after helm, and `variables` carries the variables that only Flux knows through the chart.
 """

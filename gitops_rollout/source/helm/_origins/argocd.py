@@ -12,20 +12,17 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.source._application_sets import merge_patch
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.helm._origins.lookup import Lookup, unsupported
+from gitops_rollout.source.helm._origins.shapes import check_overrides, check_spec
 from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
 from gitops_rollout.source.items import SourceItem
 
-_HELM_FIELDS = frozenset(
-    {"releaseName", "namespace", "kubeVersion", "apiVersions", "version", "passCredentials"}
-    | {"valueFiles", "ignoreMissingValueFiles", "values", "valuesObject", "parameters", "fileParameters"}
-    | {"skipCrds", "skipTests", "skipSchemaValidation"}
-)
 _SWITCHES = {"skipTests": "--skip-tests", "skipSchemaValidation": "--skip-schema-validation"}
 _ENVIRONMENT_VARIABLE = re.compile(r"\$(\$|\w+|\{\w+\})")
 
 
 def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, lookup: Lookup) -> Release:
     """Return the release for the ChartRelease `item`, whose spec is `own`. Raises NotRendered."""
+    check_spec(manifest)
     spec = mapping(manifest.get("spec"))
     sources = [mapping(source) for source in sequence(spec.get("sources")) or [spec.get("source")]]
     charts = [source for source in sources if _is_chart(source, lookup)]
@@ -43,7 +40,7 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         folder = _resolve("", text(source.get("path")))
         source = _with_overrides(source, folder, name, lookup)
     helm = mapping(source.get("helm"))
-    for field in sorted((helm.keys() - _HELM_FIELDS) | (source.keys() & {"plugin", "kustomize"})):
+    for field in sorted(source.keys() & {"plugin", "kustomize"}):
         raise unsupported(f"{field} of the Application's source", "only Helm's own options are applied")
 
     environment = {"$": "$", "ARGOCD_APP_NAME": name, "ARGOCD_APP_NAMESPACE": namespace}
@@ -91,18 +88,13 @@ class _HelmSource:
         # Argo CD does not merge these two.
         if self.helm.get("valuesObject") is not None:
             yield _ValuesFile("helm.valuesObject", emit(self.helm["valuesObject"]).encode())
-        elif isinstance(values := self.helm.get("values") or "", str):
-            yield _ValuesFile("helm.values", values.encode())
         else:
-            raise unsupported("helm.values", "it must be a string. Write a mapping under valuesObject")
+            yield _ValuesFile("helm.values", text(self.helm.get("values")).encode())
 
     def list_arguments(self) -> Iterator[str]:
         for parameter in map(mapping, sequence(self.helm.get("parameters"))):
             name = text(parameter.get("name"))
-            value = parameter.get("value", "")
-            if not isinstance(value, str):
-                raise unsupported(f"the parameter {name}", "its value must be a string. Quote it")
-            value = self._expand(value)
+            value = self._expand(text(parameter.get("value")))
             if not (value.startswith("{") and value.endswith("}")):  # a list
                 value = re.sub(r"(?<!\\),", r"\\,", value)
             yield f"{'--set-string' if parameter.get('forceString') else '--set'}={name}={value}"
@@ -174,6 +166,7 @@ def _with_overrides(source: Object, folder: str, name: str, lookup: Lookup) -> O
     for file in (".argocd-source.yaml", f".argocd-source-{name}.yaml"):
         if lookup.exists(path := posixpath.join(folder, file)):
             for overrides in lookup.read_documents(path):
+                check_overrides(overrides, path)
                 source = merge_patch(source, overrides)
     return source
 

@@ -11,6 +11,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.semantics._flux_variables import has_expressions, is_exempt, list_open_variables
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.helm._origins.lookup import Lookup, unsupported
+from gitops_rollout.source.helm._origins.shapes import check_spec
 from gitops_rollout.source.helm._origins.variables import hide_variables
 from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
 from gitops_rollout.source.items import SourceItem
@@ -63,7 +64,9 @@ def read_helm_release(
         values=(*values, _ValuesFile("spec.values", emit(spec.get("values") or {}).encode())),
         defaults=tuple(_read_defaults(template, lookup, is_remote=remote is not None)),
         arguments=tuple(arguments),
-        kustomizations=tuple(map(_read_post_renderer, sequence(spec.get("postRenderers")))),
+        kustomizations=tuple(
+            mapping(at(entry, "kustomize")) for entry in sequence(spec.get("postRenderers"))
+        ),
         common_metadata=mapping(spec.get("commonMetadata")),
         appends_digest=kind == "OCIRepository",
         variables=None if is_undeclared else tuple(variables),
@@ -85,6 +88,7 @@ def read_helm_release(
 
 
 def _check_fields(manifest: Object) -> None:
+    check_spec(manifest)
     for path in _list_unknown_fields(manifest):
         raise unsupported(f"spec.{path}", "the field is unknown. Correct or remove it")
     if at(manifest, "spec", "upgrade", "preserveValues"):
@@ -171,16 +175,3 @@ def _format_assignment(entry: Object, content: str) -> str:
     else:
         return f"--set={entry['targetPath']}={content}"
     return f"--set-string={entry['targetPath']}={content}"
-
-
-def _read_post_renderer(renderer: Json) -> Object:
-    """Return the fields of a kustomization. They can name no file, URL or plugin."""
-    fields = mapping(at(renderer, "kustomize"))
-    unknown = (mapping(renderer).keys() - {"kustomize"}) | (fields.keys() - {"patches", "images"})
-    for patch in sequence(fields.get("patches")):
-        unknown |= mapping(patch).keys() - {"patch", "target"}
-    if unknown:
-        raise unsupported(
-            f"{min(unknown)} in spec.postRenderers", "only kustomize's patches and images are applied"
-        )
-    return fields
