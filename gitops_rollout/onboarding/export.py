@@ -237,6 +237,10 @@ def _add_passthrough_folder(export: Export, output: Output, folder: str) -> None
                 else exported.with_value(_with_namespace(exported))
             )
         export.objects.append(exported)
+        if names := list_open_variables(manifest.value):
+            export.warnings.append(
+                f"{manifest.name} has the variables {', '.join(names)}: apply it only with Flux's postBuild"
+            )
     user_files = sorted(listing.files.keys() - listing.generated_names)
     export.warnings += [_describe_user_file(output.path(folder, name)) for name in user_files]
 

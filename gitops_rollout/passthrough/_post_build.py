@@ -9,6 +9,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.semantics._flux_variables import SUBSTITUTE, list_open_variables
+from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 PARTS = ("others", "services", "cluster")
@@ -25,7 +26,8 @@ def merge_post_builds(owners: Sequence[Object], namespace: str, *, is_for_git: b
         post_build = mapping(at(owner, "spec", "postBuild"))
         merged = post_build | merged
         # A parent may have filled these values in from a Secret.
-        if not (is_for_git and at(owner, "metadata", "labels", _PARENT_LABEL)):
+        is_users_child = at(owner, "metadata", "labels", _PARENT_LABEL) and not syncs_output(owner)
+        if not (is_for_git and is_users_child):
             values = mapping(post_build.get("substitute")) | values
         if key_of(owner).namespace == namespace:
             references += [

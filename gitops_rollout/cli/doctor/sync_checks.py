@@ -1,8 +1,8 @@
 """Check that Flux or Argo CD syncs each folder of the output, and that no old owner is in the way."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
-from gitops_rollout.api.json_values import at
+from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
@@ -21,14 +21,16 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     read_sync_tools,
 )
 from gitops_rollout.output.object_names import name_of
+from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.revision._objects import is_published_workload
 from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.semantics._flux_variables import list_open_variables
 
 
 def check_sync_tools(
     observer: ClusterObserver, pipeline: Pipeline, fleet: Fleet
 ) -> Iterator[tuple[str, Finding]]:
-    """Only an invalid Application fails: something that this cluster does not show may apply the output."""
+    """A missing sync object only warns: something that this cluster does not show may apply the output."""
     if not fleet.folders:
         return
     tools = read_sync_tools(observer.cluster)
@@ -40,6 +42,7 @@ def check_sync_tools(
         live = observer.live(manifest) if is_published_workload(manifest) else None
         lives[name_of(manifest, "")] = live if isinstance(live, dict) else {}
     yield from _check_waiting(tools, pipeline.output)
+    yield from _check_variables(tools, pipeline.output, fleet.objects)
     reviewer = OwnerReviewer(pipeline, fleet.source) if fleet.source is not None else None
     rendered = reviewer.list_rendered(tools) if reviewer else set()
     owners = tuple(find_old_owners(tools, pipeline.output, lives, rendered=rendered))
@@ -88,6 +91,26 @@ def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[s
             "load, which delays aborts and other teams' syncs. Set it to false"
         )
         yield "sync: wait", Finding(Answer.UNKNOWN, message)
+
+
+def _check_variables(
+    tools: SyncTools, output: OutputSettings, objects: Iterable[Object]
+) -> Iterator[tuple[str, Finding]]:
+    names = (name_of(manifest, "") for manifest in objects if list_open_variables(manifest))
+    folders = {f"{name.namespace}/{OTHERS}" if name.namespace else CLUSTER for name in names}
+    syncers = OutputSyncers(tools, output.root, output.branch)
+    lacking = {
+        syncer.name.name
+        for folder in folders
+        for syncer in syncers.of_folder(folder)
+        if not at(syncer.live, "spec", "postBuild")
+    }
+    if lacking:
+        message = (
+            f"{sanitize_cluster_text(first_few(sorted(lacking)))} applies Flux's variables as plain text. "
+            "Give it the source's postBuild (docs/guides/argocd-and-flux.md)"
+        )
+        yield "sync: variables", Finding(Answer.NO, message)
 
 
 def _is_in_the_way(owner: OldOwner) -> bool:

@@ -63,7 +63,15 @@ def find_predecessors(
             above.append(syncer.live)
         elif has_workload and folders:  # its kustomization may include the pipeline's folders
             elsewhere.append(syncer.live)
-    return [*inside, *above] or successors or (elsewhere if len(elsewhere) == 1 else [])
+    # The owners of earlier workloads may be gone, and their variables and keys are still needed.
+    lasting = [
+        value
+        for value in successors
+        if at(value, "spec", "postBuild") or at(value, "spec", "decryption", "secretRef")
+    ]
+    if inside or above:
+        return [*inside, *above, *lasting]
+    return successors or (elsewhere if len(elsewhere) == 1 else [])
 
 
 def _is_replaced(syncer: Syncer, folders: Sequence[str], source: Source) -> bool:

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
+from gitops_rollout.cli.doctor.sync_checks import _check_variables
 from gitops_rollout.cluster.sync_tools._live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.hand_over import Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
@@ -134,3 +135,17 @@ def test_value_that_a_parent_may_have_taken_from_a_secret_is_not_written():
     )
     assert "hidden" not in str(setup.objects)
     assert [hold.field for owner in survey(release(), child).owners for hold in owner.holds] == ["postBuild"]
+
+
+def test_second_workload_keeps_the_variables_of_the_first():
+    earlier = {"substituteFrom": [{"kind": "Secret", "name": "of-the-first"}]}
+    successor = make("Kustomization", name="new", path="./rollouts/serving/_others", postBuild=earlier)
+    cluster = ClusterFacts(objects=(PARENT, successor))
+    setup = build_sync_setup(SyncTool.FLUX, PIPELINE, cluster, is_alone=True, source=source_of(OPEN))
+    assert all(f"name: {name}" in str(setup.objects) for name in ("cluster", "of-the-first"))
+
+
+@pytest.mark.parametrize(("post_build", "failures"), [(None, 1), (POST_BUILD, 0)])
+def test_doctor_fails_if_variables_reach_the_cluster_as_text(post_build, failures):
+    tools = survey(make("Kustomization", path="./rollouts/serving/_others", postBuild=post_build)).tools
+    assert len(list(_check_variables(tools, PIPELINE.output, [OPEN]))) == failures
