@@ -95,6 +95,17 @@ def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
     assert holds(user.init("--dry-run")) == {"chat:commonMetadata"}
 
 
+def test_installation_has_the_variables_also_without_a_cluster(user):
+    secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: hub}\nstringData: {token: '${TOKEN}'}\n"
+    user.has(flux_layout(server() + secret))
+    user.init("--deploy", "install", "--sync", "flux")
+    _, parent = yaml.safe_load_all((user.checkout / "install/sync.yaml").read_text())
+    references = [{"kind": "ConfigMap", "name": "settings"}, {"kind": "Secret", "name": "secrets"}]
+    assert yaml.safe_load(parent["spec"]["patches"][-1]["patch"])["spec"] == {
+        "postBuild": {"substituteFrom": references}
+    }
+
+
 def test_outermost_kustomization_stands_in_for_a_missing_bootstrap_object(user):
     patch = {"patch": flux("chat", "chat", targetNamespace="ai")}
     user.has(

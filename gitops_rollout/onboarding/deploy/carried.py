@@ -1,18 +1,21 @@
 """Copy settings, such as the service account, from the old Flux or Argo CD objects to the generated ones."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.sync_tools.syncers import HELM_RELEASE, Syncer, SyncTools, tool_object
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.output.render.flux import PART_LABEL
 from gitops_rollout.passthrough._post_build import PARTS, merge_post_builds
 from gitops_rollout.passthrough.sync_review import list_carried
+from gitops_rollout.semantics._flux_variables import OPEN_VARIABLES
 from gitops_rollout.source._sync_overlays import find_overlays
+from gitops_rollout.source.kustomize._post_build import POST_BUILD
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
@@ -81,6 +84,25 @@ def _is_replaced(syncer: Syncer, folders: Sequence[str], source: Source) -> bool
     return bool(folders and find_overlays(syncer.live, source.overlays)) or any(
         map(source.find_rendered_origin, keys)
     )
+
+
+def _assume_variable_owners(source: Source, namespace: str) -> Iterator[Object]:
+    """Stand in for unseen owners with the `postBuild` that the source states, if an object needs it.
+
+    No reference stays optional: in a wrong namespace the sync must fail, instead of overwriting a Secret.
+    """
+    if not any(OPEN_VARIABLES.encode() in source.passthrough.raw(key) for key in source.passthrough):
+        return
+    for overlay in source.overlays.values():
+        stated = mapping(
+            load_single_or_none(text(at(overlay, "metadata", "annotations", POST_BUILD)).encode())
+        )
+        references: list[Json] = [
+            {"kind": at(entry, "kind"), "name": at(entry, "name")}
+            for entry in sequence(stated.get("substituteFrom"))
+        ]
+        spec: Object = {"postBuild": {**stated, "substituteFrom": references}}
+        yield {"kind": "Kustomization", "metadata": {"namespace": namespace}, "spec": spec}
 
 
 def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) -> list[Object]:

@@ -161,7 +161,7 @@ def _plan_sync(  # noqa: PLR0913
     for pipeline in synced:
         # Without a named cluster, pipelines may be environments that define the same workloads.
         is_here = pipeline in at_home and (is_alone or pipeline.cluster is not None)
-        read = next(iter(read_sources(source, [pipeline])), None) if source and cluster.served else None
+        read = next(iter(read_sources(source, [pipeline])), None) if source else None
         setup = build_sync_setup(
             tool, pipeline, cluster if is_here else ClusterFacts(), is_alone=is_alone, source=read
         )

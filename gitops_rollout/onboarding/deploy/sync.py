@@ -14,7 +14,12 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.carried import carry_to_argocd, carry_to_flux, find_predecessors
+from gitops_rollout.onboarding.deploy.carried import (
+    _assume_variable_owners,
+    carry_to_argocd,
+    carry_to_flux,
+    find_predecessors,
+)
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
@@ -89,6 +94,8 @@ def build_sync_setup(
             or at(owner, "spec", "postBuild", "substituteFrom")
         )
         home = next(map(namespace_of, bound), namespace)
+        if source is not None and not any(at(owner, "spec", "postBuild") for owner in owners):
+            owners += _assume_variable_owners(source, home)
         objects = carry_to_flux(owners, *_flux_objects(pipeline.output, model, namespace, prefix, home))
     else:
         objects = [
