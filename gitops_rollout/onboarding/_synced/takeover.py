@@ -241,6 +241,13 @@ class Takeover:
         for other, earlier in self.takes:
             if any(earlier.files.get(path, content) != content for path, content in take.files.items()):
                 raise NotReproduced(f"{other.title} needs other files of the same folder")
+        if self._obstacle and take.files and not is_whole:
+            # The servers' own folders may lack only the sync object's changes, which then hold the hand-over.
+            fields = target.source.keys() & {"path", "directory", "targetNamespace"}
+            unchanged = replace(target, source={name: target.source[name] for name in fields})
+            with suppress(NotReproduced, NotBuilt):
+                own = self._find_servers(unchanged).keys()
+                take = OverlayWriter(self._graph, unchanged, own, home).separate(namespace) if own else take
         if self._obstacle:
             return as_it_is if take.files else Take(take.paths)
         return take
