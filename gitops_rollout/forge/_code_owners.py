@@ -1,4 +1,4 @@
-"""Say that the source's code owners are not asked to review gates.
+"""Warn if the source has a CODEOWNERS file, because it requests no reviews on gate pull requests.
 
 GitHub and GitLab read CODEOWNERS from a pull request's base branch, and the output branch has none. Gitea
 reads the default branch's, whose paths are those of the source.

@@ -1,4 +1,4 @@
-"""Tell a merge that the forge refuses from one that only waits. Pure."""
+"""Classify each unsuccessful merge of a gate as a temporary wait or as a refusal that needs a repair."""
 
 from dataclasses import dataclass
 

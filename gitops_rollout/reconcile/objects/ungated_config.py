@@ -7,6 +7,7 @@ instead of being rolled out in steps.
 from collections.abc import Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.kinds.revision.references import find_references
@@ -32,12 +33,7 @@ def warn_of_ungated_config(
             before = listing.files.get(config.filename) if listing is not None else None
             if config.group or config.kind not in ("ConfigMap", "Secret") or before in (None, config.raw):
                 continue
-            value = read_object(config.raw)
-            if (
-                versioned
-                and config.kind == "ConfigMap"
-                and not (is_encrypted(value) or list_open_variables(value))
-            ):
+            if versioned and config.kind == "ConfigMap" and _can_version(read_object(config.raw)):
                 continue
             workload_names = _workloads_using(config, source)
             if workload_names:
@@ -45,6 +41,10 @@ def warn_of_ungated_config(
                     config.kind, config.name, workload_names, can_version=not versioned
                 )
                 yield replace(warning, file=f"{config.folder}/{config.filename}")
+
+
+def _can_version(config_map: Object) -> bool:
+    return not (is_encrypted(config_map) or list_open_variables(config_map))
 
 
 def _workloads_using(config: PassThroughObject, source: Source) -> list[str]:
