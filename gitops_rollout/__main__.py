@@ -9,7 +9,7 @@ import sys
 
 import typer
 
-from gitops_rollout.api.text._controls import replace_controls, single_line
+from gitops_rollout.api.text.controls import replace_controls, single_line
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.errors import (
     BadSettings,

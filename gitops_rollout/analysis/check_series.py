@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 from functools import partial
 from math import inf, isfinite
 
-from gitops_rollout.analysis._stored_labels import prefer_labels
 from gitops_rollout.analysis.comparisons import allowed_means, find_tails
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, tolerated_share
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import Limit, Tally
+from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.analysis.work import WorkLog, read_work
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_mean_source, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, MEASURES, CounterRole, Preset

@@ -4,17 +4,17 @@ has ended.
 
 from functools import cache
 
-from gitops_rollout.analysis._early_pass import pass_without_waiting
-from gitops_rollout.analysis._pooled_errors import find_pooled_failure
-from gitops_rollout.analysis._token_time import evaluate_token_time
 from gitops_rollout.analysis.custom_check import evaluate_query
+from gitops_rollout.analysis.early_pass import pass_without_waiting
 from gitops_rollout.analysis.low_traffic import (
     forecast_low_traffic,
     judge_low_traffic,
     without_probe_requests,
 )
+from gitops_rollout.analysis.pooled_errors import find_pooled_failure
 from gitops_rollout.analysis.preset_queries import Query
 from gitops_rollout.analysis.sizing_load import evaluate_under_load
+from gitops_rollout.analysis.token_time import evaluate_token_time
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_mean_source, find_metric_source
 from gitops_rollout.api.policy.checks import Check, why_unmeasurable

@@ -20,7 +20,7 @@ from math import copysign, log, sqrt
 from operator import add
 from statistics import fmean
 
-from gitops_rollout.analysis._client_mistakes import USUAL_MISTAKES
+from gitops_rollout.analysis.client_mistakes import USUAL_MISTAKES
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import (
     FEW_REQUESTS_REMARK,

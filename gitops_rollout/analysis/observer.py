@@ -13,7 +13,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 
-from gitops_rollout.analysis._stored_labels import prefer_labels
 from gitops_rollout.analysis.arrivals import (
     as_request_counters,
     check_arrivals_stopped,
@@ -33,6 +32,7 @@ from gitops_rollout.analysis.in_flight_query import (
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW
 from gitops_rollout.analysis.router_in_flight import check_router_idle, router_in_flight_selector
 from gitops_rollout.analysis.starvation import has_timed_out
+from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
@@ -53,7 +53,7 @@ from gitops_rollout.rollout.state.model import Health, State
 from gitops_rollout.rollout.state.ready_replicas import ready_instances
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.transitions import soak_facts
 
 _MIN_LOOKBACK = 600

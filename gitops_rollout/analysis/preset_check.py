@@ -21,13 +21,13 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
-from gitops_rollout.analysis._client_mistakes import (
+from gitops_rollout.analysis.answer_endings import compare_endings, judge_lengths
+from gitops_rollout.analysis.client_mistakes import (
     BASELINE_REQUESTS,
     allow_for_mistakes,
     latest_failures,
     relabel_mistakes,
 )
-from gitops_rollout.analysis.answer_endings import compare_endings, judge_lengths
 from gitops_rollout.analysis.comparisons import (
     Comparison,
     compare_latencies,

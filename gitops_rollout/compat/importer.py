@@ -14,7 +14,6 @@ from importlib.util import find_spec
 from types import ModuleType
 from typing import Any
 
-from gitops_rollout.compat._renames import load_renames
 from gitops_rollout.compat.aliases import (
     accept_old_parameters,
     add_alias,
@@ -22,6 +21,7 @@ from gitops_rollout.compat.aliases import (
     parse_entry,
     warn_deprecated,
 )
+from gitops_rollout.compat.renames import load_renames
 
 _PREFIX = "gitops_rollout."
 _REPLACED_VALUES: dict[tuple[str, str], list[Any]] = {}

@@ -8,8 +8,8 @@ from inspect import getattr_static
 from typing import Any
 
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.compat._renames import load_renames
 from gitops_rollout.compat.aliases import link_methods, link_subclasses
+from gitops_rollout.compat.renames import load_renames
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
 from gitops_rollout.kinds.protocol import ComponentPartitions, Kind, ParallelObjects
 

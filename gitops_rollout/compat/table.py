@@ -1,6 +1,6 @@
-"""The contents of `table.json`, under the names that were released. `_renames` describes them."""
+"""The contents of `table.json`, under the names that were released. `renames` describes them."""
 
-from gitops_rollout.compat._renames import load_renames
+from gitops_rollout.compat.renames import load_renames
 
 MOVED = load_renames().moved
 RENAMED_MEMBERS = load_renames().members

@@ -9,10 +9,10 @@ from gitops_rollout.diff.workloads import Side
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncReview, Transfer, key_of_workload
-from gitops_rollout.source._sync_overlays import find_overlays, list_reproduced, title_of
 from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.sync_folders import SyncFolders
+from gitops_rollout.source.sync_overlays import find_overlays, list_reproduced, title_of
 
 
 def review_repository(folders: SyncFolders, pipeline: Pipeline, source: Source) -> SyncReview:

@@ -22,10 +22,10 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS
 from gitops_rollout.kinds.revision.diff import merged_keys
 from gitops_rollout.output.render.diff_text import change_line
-from gitops_rollout.passthrough._edits.finder import key_of_kept
-from gitops_rollout.passthrough._edits.forecast import EditForecast
 from gitops_rollout.passthrough.dependencies import Dependencies
 from gitops_rollout.passthrough.display_names import object_name
+from gitops_rollout.passthrough.edits.finder import key_of_kept
+from gitops_rollout.passthrough.edits.forecast import EditForecast
 from gitops_rollout.passthrough.normalization import normalize, normalize_quantities
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, Policy
+from gitops_rollout.api.policy.soak import AUTO
 
 _SHOWN_IN_FULL = ("timeouts", "capacity", "windows", "releaseGroups", "compatibility")
 _STORED_AS_SECONDS = (".warmup", ".probe.timeout")

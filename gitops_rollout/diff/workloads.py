@@ -24,11 +24,11 @@ from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
-from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
-from gitops_rollout.passthrough._edits.forecast import EditForecast, will_hold
-from gitops_rollout.passthrough._edits.messages import build_warning
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
+from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
+from gitops_rollout.passthrough.edits.forecast import EditForecast, will_hold
+from gitops_rollout.passthrough.edits.messages import build_warning
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
 from gitops_rollout.passthrough.selectors import (
@@ -42,12 +42,12 @@ from gitops_rollout.reconcile.desired_state import MOVED_FROM
 from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warning
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
 from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
-from gitops_rollout.source._opt_in import object_key_of
 from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
 from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
 from gitops_rollout.source.lint.policy import field_of, find_field_origins, lint_document
 from gitops_rollout.source.lint.readiness import warn_of_missing_probe
 from gitops_rollout.source.lint.second_graph import warn_of_second_graph
+from gitops_rollout.source.opt_in import object_key_of
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 

@@ -12,8 +12,8 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, parse_time
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.files import CacheFile
-from gitops_rollout.forge._merge_refusals import MergeAttempts
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
+from gitops_rollout.forge.merge_refusals import MergeAttempts
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 
 _SETTLE_SECONDS = 2.0

@@ -7,7 +7,7 @@ Each round reads a GateSnapshot and then handles, in order: commands and closed 
 verdicts, promote commands, pull request updates, and branch updates. A stage that changes something starts a
 new round. Anything that can stop a rollout thus takes effect before anything is merged. A forge error
 on one pull request holds only that gate's workloads (`isolation`). Most unchanged gates cost no request
-(`_idle_gates`).
+(`idle_gates`).
 
 `executor` runs another pass for each command or merge, and keeps the latest `report` or the `failure`. So
 `executor.report is not before` means that a pass has run since.
@@ -26,13 +26,13 @@ from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, Pul
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
-from gitops_rollout.forge._idle_gates import IdleGates
-from gitops_rollout.forge._merge_refusals import MergeAttempts
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.executor import PROMOTE, CommandExecutor, CommandOutcome
 from gitops_rollout.forge.commands.handler import CommentCommandHandler
 from gitops_rollout.forge.commands.scanner import UserAction, scan_user_actions
+from gitops_rollout.forge.idle_gates import IdleGates
 from gitops_rollout.forge.isolation import FailureIsolation
+from gitops_rollout.forge.merge_refusals import MergeAttempts
 from gitops_rollout.forge.pull_requests.external_checks import StatusReader
 from gitops_rollout.forge.pull_requests.planner import (
     Merge,

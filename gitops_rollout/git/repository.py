@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import TypeVar
 
 from gitops_rollout.errors import CloneDamaged, PushRejected, Refused, RemoteUnavailable
-from gitops_rollout.git._rehearsal_ref import REHEARSAL_REF
 from gitops_rollout.git.clone import CacheUnwritable, Clone
 from gitops_rollout.git.fast_import import CommitIdentity, FastImporter
 from gitops_rollout.git.history_index import HistoryIndex
 from gitops_rollout.git.objects import ObjectReader, run_in_clone
 from gitops_rollout.git.process import GitCommand
 from gitops_rollout.git.ref_names import checked_oid, checked_pattern, checked_ref
+from gitops_rollout.git.rehearsal_ref import REHEARSAL_REF
 from gitops_rollout.git.remote import Remote
 from gitops_rollout.git.transport import Transport
 from gitops_rollout.net.secrets import install_askpass

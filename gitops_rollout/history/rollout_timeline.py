@@ -21,7 +21,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 from gitops_rollout.timeline.rows import ReplicaCount, Timeline, TimelineRow
 
 IDLE = "stable"

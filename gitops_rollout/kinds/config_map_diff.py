@@ -18,7 +18,7 @@ from gitops_rollout.api.text.masking import mask_pair
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision._client_changes import CLIENTS_AFFECTED, predict_client_changes
+from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED, predict_client_changes
 from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys
 
 _MAX_KEYS = 20

@@ -19,7 +19,7 @@ from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.compat.kinds import adapt_kinds
-from gitops_rollout.kinds._deployment.kind import DEPLOYMENT, DeploymentKind
+from gitops_rollout.kinds.deployment.kind import DEPLOYMENT, DeploymentKind
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind

@@ -28,14 +28,14 @@ from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.render.kustomization import GENERATED_HEADER, render_kustomization
 from gitops_rollout.output.render.namespace_patches import FolderNamespacer, PatchTarget, read_patch_targets
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough._edits.finder import WATCHED_KINDS
+from gitops_rollout.passthrough.edits.finder import WATCHED_KINDS
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.reconcile.snapshot import unknown_kind_problem
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic._routes import route_of
-from gitops_rollout.semantics._flux_variables import (
+from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
 )
 from gitops_rollout.traffic.pickers.render import picker_files

@@ -10,8 +10,8 @@ from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import LeftOut
 from gitops_rollout.onboarding.survey import WORKLOAD_CATEGORIES, Survey
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.source._servers import find_server, mentions_engine
 from gitops_rollout.source.file_discovery import SourceFile, is_manifest, is_within
+from gitops_rollout.source.model_servers import find_server, mentions_engine
 from gitops_rollout.source.workload_mentions import declares_workload, mentions_workload
 
 PASSES_THROUGH = "A pipeline publishes its changes at once, without a gate"

@@ -7,9 +7,9 @@ from tempfile import TemporaryDirectory
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.cluster.observe._room import _volcano
-from gitops_rollout.cluster.observe._room._node_autoscalers import KARPENTER, STATUS_CONFIG_MAP
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.room import volcano
+from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, STATUS_CONFIG_MAP
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS, known_kinds
@@ -41,7 +41,7 @@ _LISTED = {
 """The kinds to list besides the workloads, each with the API versions to try."""
 _OPTIONAL = {
     **dict.fromkeys(("Node", "ResourceQuota", "PersistentVolumeClaim"), "v1"),
-    **dict.fromkeys(("Queue", "PodGroup"), _volcano.API_VERSION),
+    **dict.fromkeys(("Queue", "PodGroup"), volcano.API_VERSION),
     "NodePool": KARPENTER,
 }
 _CRD = "CustomResourceDefinition"

@@ -13,12 +13,10 @@ from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.onboarding._extension import add_folders, allow_repositories
-from gitops_rollout.onboarding._live_metrics import ask_prometheus
-from gitops_rollout.onboarding._remote_charts import find_remote_servers
-from gitops_rollout.onboarding._synced.deployed import Deployed
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
+from gitops_rollout.onboarding.extend_settings import add_folders, allow_repositories
 from gitops_rollout.onboarding.left_out import PASSES_THROUGH, find_other_servers, find_unread_workloads
+from gitops_rollout.onboarding.live_metrics import ask_prometheus
 from gitops_rollout.onboarding.policies import Placement, choose_policies, place_policies, read_as_workloads
 from gitops_rollout.onboarding.proposal import canary, layout
 from gitops_rollout.onboarding.proposal.capacity import fit_capacity
@@ -33,12 +31,14 @@ from gitops_rollout.onboarding.proposal.settings import (
     describe_unmanaged,
 )
 from gitops_rollout.onboarding.releases import ReleaseProposer
+from gitops_rollout.onboarding.remote_charts import find_remote_servers
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
-from gitops_rollout.source._servers import list_servers
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
+from gitops_rollout.source.model_servers import list_servers
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.sync_folders import SyncFolders
 

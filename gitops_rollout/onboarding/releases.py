@@ -14,9 +14,9 @@ from gitops_rollout.onboarding.proposal import charts, layout
 from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey, seems_workload
-from gitops_rollout.source._servers import list_servers
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.helm.chart_files import read_chart_name
+from gitops_rollout.source.model_servers import list_servers
 
 _TRIAL_FOLDER = ".gitops-rollout-trial"
 """Where a release is rendered on its own. Nothing is written there."""

@@ -23,13 +23,13 @@ from gitops_rollout.onboarding.proposal.layout import (
 from gitops_rollout.onboarding.proposal.relations import Contents
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE
 from gitops_rollout.ports import Entry, Trees
-from gitops_rollout.source._servers import find_server, mentions_engine, starts_engine
 from gitops_rollout.source.cached_parser import ContentLoader
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files, is_within
 from gitops_rollout.source.helm.release import list_named_paths
 from gitops_rollout.source.helm.releases import Releases
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.folders import Kustomizations, KustomizeFolder
+from gitops_rollout.source.model_servers import find_server, mentions_engine, starts_engine
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey, Source, Specs
 from gitops_rollout.source.reader import SourceReader, make_reader
 from gitops_rollout.source.sync_folders import SyncFolders

@@ -25,7 +25,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import mapping
-from gitops_rollout.api.text._controls import replace_controls, single_line
+from gitops_rollout.api.text.controls import replace_controls, single_line
 from gitops_rollout.api.text.markdown import break_autolinks, break_closing_keywords
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
@@ -35,7 +35,7 @@ from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.state.model import Health, State, encode_partition
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 _Summary = ChangeSummary | Wording | str
 

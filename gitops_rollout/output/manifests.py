@@ -11,8 +11,8 @@ from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.output.render._services_folder import SERVICES
 from gitops_rollout.output.render.root import CLUSTER, OTHERS, listed_resources
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.rollout.state.rollout_file import NAME
 
 WORKLOAD_SUBFOLDERS = ("capacity", "traffic")

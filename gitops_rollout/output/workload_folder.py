@@ -17,7 +17,7 @@ from gitops_rollout.output.path_conflicts import find_path_conflict
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
 from gitops_rollout.output.render.workload import generated_paths, workload_path
 from gitops_rollout.ports import Entry, Repository
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.state import rollout_file
 from gitops_rollout.rollout.state.inputs import FolderContents
 from gitops_rollout.rollout.state.model import RolloutFile

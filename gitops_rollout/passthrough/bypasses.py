@@ -10,12 +10,12 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.passthrough._followed import forecast_under
+from gitops_rollout.passthrough.followed_services import forecast_under
 from gitops_rollout.passthrough.selectors import replaced_objects
 from gitops_rollout.passthrough.ways_in import Means, SenderIndex, WayFinder, WayIn
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.source.parsed_source import ObjectKey, Source
-from gitops_rollout.traffic.gateway_api._serving import find_serving
+from gitops_rollout.traffic.gateway_api.serving_part import find_serving
 from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
 _REMEDIES = {

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.documents._objects import read_object
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.passthrough.references import Ref, Reference, read_references
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 

@@ -17,8 +17,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
 from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.passthrough._followed import describe_keeping, forecast_followed, list_addresses
-from gitops_rollout.passthrough._subsets import DESTINATION_RULE, list_used_subsets
+from gitops_rollout.passthrough.followed_services import describe_keeping, forecast_followed, list_addresses
+from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE, list_used_subsets
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_object
 from gitops_rollout.passthrough.references import read_links
 from gitops_rollout.passthrough.ways_in import (

@@ -13,14 +13,13 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.passthrough._post_build import check_variables
 from gitops_rollout.passthrough.dependencies import Dependencies
+from gitops_rollout.passthrough.post_build import check_variables
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, key_of
 from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.semantics._flux_variables import has_expressions
-from gitops_rollout.source._sync_overlays import list_reproduced
+from gitops_rollout.semantics.flux_variables import has_expressions
 from gitops_rollout.source.lint.manifests.sync_fields import (
     _RENDERED_FIELDS,
     Scope,
@@ -30,6 +29,7 @@ from gitops_rollout.source.lint.manifests.sync_fields import (
 )
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.sync_overlays import list_reproduced
 
 APPLICATION_KINDS = frozenset({"Deployment", "StatefulSet", "DaemonSet", "CronJob", "HelmRelease"})
 """The kinds by which another application is recognised."""

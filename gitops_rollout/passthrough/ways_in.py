@@ -17,7 +17,7 @@ from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.values import without
-from gitops_rollout.passthrough._addresses import WordIndex, find_mention, searched_text
+from gitops_rollout.passthrough.addresses import WordIndex, find_mention, searched_text
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_object
 from gitops_rollout.passthrough.references import Ref, Reference, Relation, called_services
 from gitops_rollout.revision.record import LABEL_DOMAIN

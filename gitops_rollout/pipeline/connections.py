@@ -21,7 +21,7 @@ from gitops_rollout.api.settings.settings import (
     Settings,
 )
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.sync_tools.sync_requests import SyncObjects
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.forge.providers.credentials import remote_with_credentials
@@ -30,7 +30,7 @@ from gitops_rollout.git.remote import Remote
 from gitops_rollout.git.repository import open_repository
 from gitops_rollout.git.signing import SigningRepository
 from gitops_rollout.git.verification import VerifyingRepository
-from gitops_rollout.net._pod_proxy import PodProxy
+from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.ports import Cluster, Forge, Metrics, Repository, Routers, SourceRepository
 
 if TYPE_CHECKING:
@@ -180,7 +180,7 @@ def _open_pod_proxy(settings: ClusterSettings | None, namespace: str) -> PodProx
     """Return the probe's way through the API server; None inside the cluster, which has a direct one."""
     if settings is None or settings.context is None:
         return None
-    from gitops_rollout.cluster.client._pod_proxy import load_pod_proxy  # noqa: PLC0415
+    from gitops_rollout.cluster.client.proxy_access import load_pod_proxy  # noqa: PLC0415
 
     return load_pod_proxy(settings, namespace)
 

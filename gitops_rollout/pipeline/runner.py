@@ -28,14 +28,14 @@ from gitops_rollout.errors import (
     RemoteUnavailable,
     RolloutError,
 )
-from gitops_rollout.forge._token_expiry import read_token_expiries, warn_of_expiries
+from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
 from gitops_rollout.net.progress import report_progress
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import changed_sync_folders
-from gitops_rollout.output.render._services_folder import SERVICES
 from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.pipeline.connections import (
     _open_pod_proxy,
     resolve_repository_url,

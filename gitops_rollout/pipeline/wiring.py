@@ -63,7 +63,7 @@ from gitops_rollout.pipeline.connections import (
 from gitops_rollout.pipeline.schemas import PipelineSchemas
 from gitops_rollout.ports import Forge, Metrics, Repository, Routers, SourceRepository
 from gitops_rollout.probe.prober import Prober
-from gitops_rollout.reconcile._chart_record import with_recorded_charts
+from gitops_rollout.reconcile.chart_record import with_recorded_charts
 from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.gate_groups import GateGroups

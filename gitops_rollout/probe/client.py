@@ -26,9 +26,9 @@ from aiohttp import (
 from yarl import URL
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.net._connector import OneShotConnector
-from gitops_rollout.net._pod_proxy import PodProxy
-from gitops_rollout.probe._engines import Guard
+from gitops_rollout.net.connector import OneShotConnector
+from gitops_rollout.net.pod_proxy import PodProxy
+from gitops_rollout.probe.engines import Guard
 from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
 from gitops_rollout.probe.replies import Ending, Pair, Reply, _parse_json, parse_reply
 from gitops_rollout.probe.targets import Target

@@ -1,8 +1,8 @@
 """The sequence of one probe, from the list of models to its verdict. No I/O.
 
-`_extra_models` tests the models that only the candidate can answer. For the others, `_conversation` tests
-that it serves each request. Then `reading`, `_context` and `_form_comparison` compare it with stable.
-`_changed_answers` and `_load` come last.
+`extra_models` tests the models that only the candidate can answer. For the others, `conversation` tests
+that it serves each request. Then `reading`, `context_length` and `form_comparison` compare it with stable.
+`changed_answers` and `load_requests` come last.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -10,10 +10,10 @@ from dataclasses import replace
 
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.probe._changed_answers import AnswerComparer
-from gitops_rollout.probe._circumstances import Circumstances
-from gitops_rollout.probe._context import ContextComparer
-from gitops_rollout.probe._conversation import (
+from gitops_rollout.probe.changed_answers import AnswerComparer
+from gitops_rollout.probe.circumstances import Circumstances
+from gitops_rollout.probe.context_length import ContextComparer
+from gitops_rollout.probe.conversation import (
     MAX_MODELS,
     Call,
     Judgement,
@@ -31,9 +31,9 @@ from gitops_rollout.probe._conversation import (
     is_sound,
     judge_request,
 )
-from gitops_rollout.probe._extra_models import ExtraModels, choose_compared
-from gitops_rollout.probe._form_comparison import FormComparer
-from gitops_rollout.probe._load import SendBatch, add_load_test
+from gitops_rollout.probe.extra_models import ExtraModels, choose_compared
+from gitops_rollout.probe.form_comparison import FormComparer
+from gitops_rollout.probe.load_requests import SendBatch, add_load_test
 from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
 from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding

@@ -20,12 +20,12 @@ from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ProbeKey
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
-from gitops_rollout.net._pod_proxy import PodProxy
+from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe._accepted_changes import allow_accepted_changes, has_approved_model
-from gitops_rollout.probe._circumstances import Circumstances
-from gitops_rollout.probe._load_conditions import choose_error_limit, find_load_obstacle
-from gitops_rollout.probe._logprobs_risk import find_logprobs_risk
+from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
+from gitops_rollout.probe.circumstances import Circumstances
+from gitops_rollout.probe.load_conditions import choose_error_limit, find_load_obstacle
+from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
@@ -219,8 +219,8 @@ class Prober:
         def work() -> None:
             try:
                 # Imported lazily: the HTTP client is slow to load.
-                from gitops_rollout.probe._pod_calls import probe_candidate, record_stable  # noqa: PLC0415
                 from gitops_rollout.probe.client import PodClient  # noqa: PLC0415
+                from gitops_rollout.probe.pod_calls import probe_candidate, record_stable  # noqa: PLC0415
 
                 proxy = self.find_proxy(inputs.key.namespace)
                 client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)

@@ -9,10 +9,10 @@ from typing import cast
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.probe._changed_answers import SCORED_REQUESTS
-from gitops_rollout.probe._conversation import _built_in_requests
-from gitops_rollout.probe._distance import PROMPTS, Prompt, decode_answers, encode_answers
-from gitops_rollout.probe._form import Mark, describe_form, find_case
+from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
+from gitops_rollout.probe.conversation import _built_in_requests
+from gitops_rollout.probe.distance import PROMPTS, Prompt, decode_answers, encode_answers
+from gitops_rollout.probe.form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
     MAX_MODELS,

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.probe._distance import ScoredAnswer, read_answer
+from gitops_rollout.probe.distance import ScoredAnswer, read_answer
 from gitops_rollout.probe.vectors import read_embeddings, read_scores
 from gitops_rollout.rollout.state.stable_answers import Vectors, _ModelReport, fingerprint
 

@@ -12,15 +12,15 @@ from ipaddress import ip_address
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.observation._ports import PodPorts, is_for_metrics
+from gitops_rollout.kinds.observation.ports import PodPorts, is_for_metrics
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
-from gitops_rollout.probe._client_ports import ClientPort, list_ports
+from gitops_rollout.probe.client_ports import ClientPort, list_ports
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.facts import ObservedPod, PodState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.traffic.kthena.objects import pd_group
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
 

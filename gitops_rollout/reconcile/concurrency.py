@@ -20,9 +20,9 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.rules._contender import Contender
-from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
-from gitops_rollout.reconcile.rules._neighbours import may_make_room
+from gitops_rollout.reconcile.rules.contender import Contender
+from gitops_rollout.reconcile.rules.managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules.neighbours import may_make_room
 from gitops_rollout.reconcile.rules.turns import assign_turns, find_demands, find_slot_hold
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout

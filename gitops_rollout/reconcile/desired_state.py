@@ -20,7 +20,7 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import parse_workload_reference
-from gitops_rollout.reconcile.objects._opted_out import find_opted_out
+from gitops_rollout.reconcile.objects.opted_out import find_opted_out
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
 from gitops_rollout.rollout.state.inputs import Desired, Presence
 from gitops_rollout.source.broken.suspects import list_unseen_releases

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import Refused
 from gitops_rollout.gates.branches import base_of_gate, is_unedited_gate, without_drafts

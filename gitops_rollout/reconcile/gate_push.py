@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BranchProtected, PushRejected
-from gitops_rollout.gates._blocking_branch import describe_blocking_branch
+from gitops_rollout.gates.blocking_branch import describe_blocking_branch
 from gitops_rollout.ports import RefUpdate, Repository
 from gitops_rollout.report.pass_report import Report
 

@@ -26,7 +26,7 @@ from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.rules.growth import NO_NEW_GROUPS
 from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
-from gitops_rollout.report._merge_reasons import MERGE_REASONS
+from gitops_rollout.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.external_checks import external_checks

@@ -17,9 +17,9 @@ from gitops_rollout.cluster.observe.config_maps import add_live_config_maps
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.reconcile.rules._services import with_followed_services
 from gitops_rollout.reconcile.rules.recovery.other_writers import why_not_ours, why_sync_would_prune
 from gitops_rollout.reconcile.rules.recovery.plan import Unrecovered, plan_recovery
+from gitops_rollout.reconcile.rules.service_discovery import with_followed_services
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.plan import Plan, plan, plan_initial_state
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput, PublishedState

@@ -30,9 +30,9 @@ from gitops_rollout.gates.text.message_layout import add_base_trailer
 from gitops_rollout.output.commit_message import CommitOrigin, cleanup_message, commit_message
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import AGGREGATES
-from gitops_rollout.output.render._services_folder import SERVICES
 from gitops_rollout.output.render.flux import FLUX_FILES
 from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Content, NewCommit, RefUpdate, Repository
 from gitops_rollout.reconcile.gate_push import GatePushes

@@ -43,8 +43,8 @@ from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.probe.prober import Prober
-from gitops_rollout.reconcile._chart_record import read_chart_record, with_recorded_charts
 from gitops_rollout.reconcile.attribution import author_trailers
+from gitops_rollout.reconcile.chart_record import read_chart_record, with_recorded_charts
 from gitops_rollout.reconcile.concurrency import WorkloadDecision, decide_within_limit
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import build_desired_state
@@ -52,10 +52,6 @@ from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
-from gitops_rollout.reconcile.objects._rendered_origins import hold_rendered_origins
-from gitops_rollout.reconcile.objects._running_templates import keep_running_templates
-from gitops_rollout.reconcile.objects._service_move import ServiceMover
-from gitops_rollout.reconcile.objects._services import ServiceRewriter
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
@@ -67,10 +63,14 @@ from gitops_rollout.reconcile.objects.passthrough import (
     unchanged_passthrough,
 )
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
+from gitops_rollout.reconcile.objects.rendered_origins import hold_rendered_origins
 from gitops_rollout.reconcile.objects.routes_and_folders import (
     folders_after_pass,
     plan_user_routes,
 )
+from gitops_rollout.reconcile.objects.running_templates import keep_running_templates
+from gitops_rollout.reconcile.objects.service_move import ServiceMover
+from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
 from gitops_rollout.reconcile.objects.still_needed import warn_of_missing_objects
 from gitops_rollout.reconcile.objects.unknown_kinds import find_unknown_workloads, hold_unknown_workloads
 from gitops_rollout.reconcile.pass_cache import PassCache

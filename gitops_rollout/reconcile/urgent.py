@@ -23,10 +23,10 @@ from gitops_rollout.output.own_commits import PARTIAL_TRAILER, OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import DesiredState
-from gitops_rollout.reconcile.objects._service_move import refresh_copies
-from gitops_rollout.reconcile.objects._services import ServiceRewriter
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.passthrough import object_path, read_object, unchanged_passthrough
+from gitops_rollout.reconcile.objects.service_move import refresh_copies
+from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
 from gitops_rollout.reconcile.reconciler import Reconciler, is_descendant, retry_lost_races
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan

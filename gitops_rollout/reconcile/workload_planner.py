@@ -10,10 +10,10 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe._reading import or_empty
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.own_objects import injected_labels
-from gitops_rollout.cluster.sync_tools._sync_state import add_sync_state
+from gitops_rollout.cluster.sync_tools.sync_state import add_sync_state
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
@@ -21,12 +21,12 @@ from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
-from gitops_rollout.reconcile._moves import describe_move
 from gitops_rollout.reconcile.environments import EarlierEnvironments
-from gitops_rollout.reconcile.objects._opted_out import check_opt_out, check_tracking
-from gitops_rollout.reconcile.objects._stored import read_written_services
+from gitops_rollout.reconcile.moved_workloads import describe_move
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
+from gitops_rollout.reconcile.objects.opted_out import check_opt_out, check_tracking
 from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
+from gitops_rollout.reconcile.objects.stored_objects import read_written_services
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide

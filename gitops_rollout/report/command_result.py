@@ -14,7 +14,7 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 _HEADLINES = {
     CommandKind.ABORT: "Aborted",

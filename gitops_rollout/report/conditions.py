@@ -16,7 +16,7 @@ from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import Route, route_of
+from gitops_rollout.rollout.traffic.route_kinds import Route, route_of
 
 AWAITED_FACTS = {
     FactType.LIVE: "the cluster to sync",

@@ -16,9 +16,9 @@ from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
 from gitops_rollout.gates.text.step_phrases import describe_pod_update
-from gitops_rollout.report._incidents import Downtime, ReturnCause, find_return_cause
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
 from gitops_rollout.report.conditions import describe_awaited
+from gitops_rollout.report.incidents import Downtime, ReturnCause, find_return_cause
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
@@ -29,7 +29,7 @@ from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED
 from gitops_rollout.rollout.state.model import Rejected, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
 class Diagnosis(NamedTuple):

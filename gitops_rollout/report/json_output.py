@@ -23,7 +23,7 @@ from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 
 def problem_json(problem: Problem) -> Object:

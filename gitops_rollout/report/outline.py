@@ -14,7 +14,7 @@ from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec, WorkloadKey
-from gitops_rollout.gates.text._changed_settings import describe_changed_setting
+from gitops_rollout.gates.text.changed_settings import describe_changed_setting
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.revision.history import History

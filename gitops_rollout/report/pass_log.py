@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from gitops_rollout.api.failures import Component
-from gitops_rollout.api.text._controls import printable_json, single_line
+from gitops_rollout.api.text.controls import printable_json, single_line
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import RolloutError, Terminal
 from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of

@@ -17,7 +17,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.observe.sync_status import SyncStatus
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
-from gitops_rollout.report._merge_reasons import MERGE_REASONS
+from gitops_rollout.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.report.outline import Outline
 from gitops_rollout.report.summaries import plain_summary
 from gitops_rollout.rollout.plan import Progress

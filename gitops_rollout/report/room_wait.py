@@ -10,10 +10,10 @@ from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state._room import MAX_SCHEDULER_MESSAGE, Shortage
-from gitops_rollout.rollout.state._room_use import RoomCheck
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.room import MAX_SCHEDULER_MESSAGE, Shortage
+from gitops_rollout.rollout.state.room_use import RoomCheck
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.source.lint.capacity import NO_SURGE, WITH_DOWNTIME
 

@@ -32,7 +32,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size
-from gitops_rollout.rollout.traffic._rounds import finishes_round
+from gitops_rollout.rollout.traffic.rounds import finishes_round
 
 _REVIEWER = "a reviewer of the output branch"
 _HOLD_OWNERS = {

@@ -18,9 +18,9 @@ from gitops_rollout.api.targets import Target
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.report._incidents import Downtime, IncidentFinder, ReturnCause, find_return_cause
 from gitops_rollout.report.check_rows import CheckRow, build_check_rows
 from gitops_rollout.report.health import Evidence, diagnose, format_span
+from gitops_rollout.report.incidents import Downtime, IncidentFinder, ReturnCause, find_return_cause
 from gitops_rollout.report.outline import RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Health, Reason
@@ -32,7 +32,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 
 class StepState(StrEnum):

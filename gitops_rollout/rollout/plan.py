@@ -36,12 +36,11 @@ from gitops_rollout.rollout.phases import (
     timing,
     unattended,
 )
-from gitops_rollout.rollout.phases._waking import update_waking
 from gitops_rollout.rollout.phases.blocked import apply_safe_changes
 from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
-from gitops_rollout.rollout.phases.observation._planned_totals import follow_planners
 from gitops_rollout.rollout.phases.observation.checks import warn_of_low_traffic
+from gitops_rollout.rollout.phases.observation.planned_totals import follow_planners
 from gitops_rollout.rollout.phases.observation.unhealthy_stable import record_broken_stable
 from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manual_edits
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
@@ -51,8 +50,8 @@ from gitops_rollout.rollout.phases.source_spec import config_maps, replica_owner
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling, detect_respelling
 from gitops_rollout.rollout.phases.source_spec.spec_changes import resume_candidate, track_deletion
 from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
+from gitops_rollout.rollout.phases.waking import update_waking
 from gitops_rollout.rollout.state import clocks
-from gitops_rollout.rollout.state._room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import due_probes
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
@@ -67,10 +66,11 @@ from gitops_rollout.rollout.state.inputs import (
 from gitops_rollout.rollout.state.model import FORMAT, Accepted, Approval, Identity, Since, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.retention import prune_history
+from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
-from gitops_rollout.rollout.strategies._planned_sizes import update_planned_counts
-from gitops_rollout.rollout.traffic import _rounds, pool_lifecycle, routing
+from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
+from gitops_rollout.rollout.traffic import pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.transitions import required_facts
 from gitops_rollout.semantics.memoize import shared_copy
 
@@ -390,14 +390,14 @@ def _find_room_use(inputs: PlanInput, builder: PlanBuilder, ready_gate: Gate | N
     state = builder.state
     room = builder.room if state.offered is not None else NO_ROOM_USE
     if ready_gate is not None and room == NO_ROOM_USE:
-        room = _rounds.find_room_use(inputs.kind, builder.history, state, ready_gate)
+        room = rounds.find_room_use(inputs.kind, builder.history, state, ready_gate)
         merges = unattended.decide_unattended(inputs, builder, ready_gate).allows(
             unattended.Authority.AUTO_MERGE
         )
         room = replace(room, adds_pods=room.adds_pods and merges, merges_itself=merges)
-    is_surging = _rounds.is_controller_surging(inputs, builder)
+    is_surging = rounds.is_controller_surging(inputs, builder)
     is_replacing = builder.rolling_out and not inputs.kind.splits and not is_surging
-    has_given_up = is_replacing or _rounds.has_given_up_capacity(inputs.kind, state)
+    has_given_up = is_replacing or rounds.has_given_up_capacity(inputs.kind, state)
     return replace(room, has_given_up=has_given_up, is_controller_surging=is_surging)
 
 

@@ -17,10 +17,10 @@ from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
+from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 from gitops_rollout.kinds.registry import KINDS, kind_named, known_kinds
 from gitops_rollout.pipeline.connections import open_failed_pods, open_watch
 from gitops_rollout.report.pass_report import Report

@@ -35,12 +35,12 @@ from gitops_rollout.probe.prober import Prober
 from gitops_rollout.report.pass_log import PassLoggers
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.service._outages import OutageMonitor
 from gitops_rollout.service.cluster_watches import ClusterWatches
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.liveness import Liveness
 from gitops_rollout.service.metrics.parking import ParkingMonitor
 from gitops_rollout.service.metrics.store import MetricsStore
+from gitops_rollout.service.outages import OutageMonitor
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.service.sharding import RENEW_SECONDS, ReplicaMembership
 

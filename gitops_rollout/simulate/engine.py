@@ -18,29 +18,29 @@ from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.reconcile.rules._contender import Contender
-from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
-from gitops_rollout.reconcile.rules._neighbours import make_room_for_neighbours
+from gitops_rollout.reconcile.rules.contender import Contender
+from gitops_rollout.reconcile.rules.managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules.neighbours import make_room_for_neighbours
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.simulate._meter import CapacityMeter
-from gitops_rollout.simulate.actors._disruptions import Disruptions
 from gitops_rollout.simulate.actors.actions import Actor, Actors
+from gitops_rollout.simulate.actors.disruptions import Disruptions
 from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
+from gitops_rollout.simulate.capacity_meter import CapacityMeter
 from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.invariants._shortfall import find_urgent_poll, judge_shortfall, judge_standstill
 from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
 from gitops_rollout.simulate.invariants.catalog import ENDS
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.liveness import Liveness
+from gitops_rollout.simulate.invariants.shortfall import find_urgent_poll, judge_shortfall, judge_standstill
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import AFTER
 from gitops_rollout.simulate.world import World

@@ -10,7 +10,7 @@ from gitops_rollout.api.controllers import Dynamo as DynamoMode
 from gitops_rollout.api.policy.strategy import is_parallel, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds._deployment.kind import DEPLOYMENT
+from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
 from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS as DYNAMO_MODES
 from gitops_rollout.kinds.dynamograph.controllers import in_release, possible_controllers
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
@@ -19,7 +19,7 @@ from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
 from gitops_rollout.revision.history import History, unused_revision_id
 from gitops_rollout.revision.identity import revision_digest
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
-from gitops_rollout.simulate.controllers._deployments import DeploymentController
+from gitops_rollout.simulate.controllers.deployments import DeploymentController
 from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.simulate.controllers.kthena_roles import KthenaRoles

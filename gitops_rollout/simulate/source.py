@@ -20,7 +20,7 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cache.content_cache import MemoryCache
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.kinds._deployment.kind import DEPLOYMENT
+from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
 from gitops_rollout.kinds.dynamograph import schema as dynamograph
 from gitops_rollout.kinds.modelserving import schema as modelserving
 from gitops_rollout.kinds.protocol import Kind
@@ -29,10 +29,10 @@ from gitops_rollout.kinds.values import read_count
 from gitops_rollout.ports import NewCommit
 from gitops_rollout.reconcile.desired_state import build_desired_state
 from gitops_rollout.rollout.state.inputs import Desired
-from gitops_rollout.simulate._source_edits import SourceEdits, with_unmatched_selector
-from gitops_rollout.simulate.cluster._nodes import Node, build_nodes
+from gitops_rollout.simulate.cluster.nodes import Node, build_nodes
 from gitops_rollout.simulate.mistakes import Mistake, with_mistake
 from gitops_rollout.simulate.repository import MemoryRepository
+from gitops_rollout.simulate.source_edits import SourceEdits, with_unmatched_selector
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.config_maps import bind_spec, find_config_map

@@ -27,13 +27,12 @@ from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import pod_injection, published_text
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
-from gitops_rollout.simulate._meter import CapacityMeter
-from gitops_rollout.simulate.actors._scalers import has_scalers, render_users_autoscalers
+from gitops_rollout.simulate.actors.scalers import has_scalers, render_users_autoscalers
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
-from gitops_rollout.simulate.cluster._counts import list_planners
-from gitops_rollout.simulate.cluster._services import render_users_services, share_by_endpoints
+from gitops_rollout.simulate.capacity_meter import CapacityMeter
 from gitops_rollout.simulate.cluster.api_server import LastWrite, SimulatedApiServer, record_writes
+from gitops_rollout.simulate.cluster.controller_counts import list_planners
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, POOLS, Shares, SimulatedGateway, find_route
 from gitops_rollout.simulate.cluster.manifests import (
     ARGO_PROTECTION,
@@ -46,6 +45,7 @@ from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.cluster.pod_status import PodStatus, update_statuses
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.simulate.cluster.scheduler import GpuReplica, Scheduler
+from gitops_rollout.simulate.cluster.service_traffic import render_users_services, share_by_endpoints
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.simulate.controllers.dynamo_spec import render_operator_pool
 from gitops_rollout.simulate.controllers.protocol import (

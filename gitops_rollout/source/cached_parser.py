@@ -19,9 +19,8 @@ from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
-from gitops_rollout.source.helm._remote_charts import ChartAccess
+from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.items import ParsedFile, SourceItem, decode_parsed_files, encode_parsed_files
-from gitops_rollout.source.kustomize._post_build import read_variables, substitute_document
 from gitops_rollout.source.kustomize.folders import (
     Kustomizations,
     KustomizeFolder,
@@ -30,6 +29,7 @@ from gitops_rollout.source.kustomize.folders import (
 )
 from gitops_rollout.source.kustomize.independence import are_independent
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
+from gitops_rollout.source.kustomize.post_build import read_variables, substitute_document
 from gitops_rollout.source.kustomize.renames import BuildNames, follow_renames, trace_names
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 

@@ -25,7 +25,7 @@ from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.revision.config_maps import bind_config_maps
-from gitops_rollout.semantics._flux_variables import (
+from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
 )
 from gitops_rollout.semantics.sops import is_encrypted

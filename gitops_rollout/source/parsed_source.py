@@ -42,7 +42,7 @@ from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, tem
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
 from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.rollout.traffic._service_share import why_share_cannot_follow
+from gitops_rollout.rollout.traffic.service_share import why_share_cannot_follow
 from gitops_rollout.source.broken.suspects import (
     ANY_KIND,
     NO_POLICY,
@@ -53,12 +53,11 @@ from gitops_rollout.source.broken.suspects import (
 )
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.kustomize.references import Rename
-from gitops_rollout.source.lint._timeouts import warn_of_cut_streams
 from gitops_rollout.source.lint.policy import find_field_origins, lint_workload
 from gitops_rollout.source.lint.steps import StepForecast
+from gitops_rollout.source.lint.timeouts import warn_of_cut_streams
 from gitops_rollout.source.policy_requirements import unmet_policy_requirements
 from gitops_rollout.source.restriction import Restriction
-from gitops_rollout.traffic._shared_backends import check_shared_backends
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants
@@ -68,6 +67,7 @@ from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
 from gitops_rollout.traffic.pickers.template import COMPANION_KINDS
 from gitops_rollout.traffic.resolve import resolve_route
 from gitops_rollout.traffic.route_input import RouteInput, further_route_name, route_name
+from gitops_rollout.traffic.shared_backends import check_shared_backends
 
 LoadContent: TypeAlias = Callable[[SourceItem], bytes]
 """Loads the content of a document."""

@@ -18,7 +18,6 @@ from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
 from gitops_rollout.ports import Trees
-from gitops_rollout.source._opt_in import opt_in
 from gitops_rollout.source.broken.search import SuspectSearch
 from gitops_rollout.source.broken.suspects import assume_freezes
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader
@@ -26,12 +25,12 @@ from gitops_rollout.source.classify.classification import parse_options_of
 from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
-from gitops_rollout.source.helm._origins.lookup import GROUPS
-from gitops_rollout.source.helm._remote_charts import ChartAccess
 from gitops_rollout.source.helm.chart_files import ChartFiles
+from gitops_rollout.source.helm.origins.lookup import GROUPS
 from gitops_rollout.source.helm.overlays import warn_of_unreached_objects
 from gitops_rollout.source.helm.release import NamedChart
 from gitops_rollout.source.helm.releases import LocatedRelease, Releases, may_declare_release
+from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.helm.runner import HelmRunner, find_helm_binary
 from gitops_rollout.source.helm.workload_selectors import widen_workload_selectors
 from gitops_rollout.source.hydrator import read_dry_commit
@@ -44,6 +43,7 @@ from gitops_rollout.source.kustomize.runner import KustomizeRunner, find_kustomi
 from gitops_rollout.source.kustomize.unlisted import find_unlisted_objects, warn_of_unlisted
 from gitops_rollout.source.lint.manifests.autoscalers import add_autoscaler_warnings
 from gitops_rollout.source.name_collisions import check_name_collisions
+from gitops_rollout.source.opt_in import opt_in
 from gitops_rollout.source.parsed_source import (
     LoadContent,
     ObjectKey,

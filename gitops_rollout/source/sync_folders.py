@@ -12,7 +12,7 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
-from gitops_rollout.source._application_sets import _REMOTE_SCHEMES, NotGenerated, generate_applications
+from gitops_rollout.source.application_sets import _REMOTE_SCHEMES, NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.kustomize.roots import find_reachable
 from gitops_rollout.source.lint.manifests.sync_objects import (

@@ -21,12 +21,11 @@ from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway, Picker
 from gitops_rollout.api.policy.merge import FieldOrigin, MergedPolicy
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.semantics._flux_variables import (
+from gitops_rollout.semantics.flux_variables import (
     has_expressions,
     list_open_variables,
     refuse_open_variables,
 )
-from gitops_rollout.traffic._service_route import resolve_service_route
 from gitops_rollout.traffic.gateway_api import defaults
 from gitops_rollout.traffic.gateway_api.other_routes import warn_of_exposed_rules
 from gitops_rollout.traffic.gateway_api.user_routes import copy_user_routes
@@ -37,6 +36,7 @@ from gitops_rollout.traffic.pickers.lint import lint_pools
 from gitops_rollout.traffic.pickers.template import BadTemplate, read_picker
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.route_input import route_name as route_name  # noqa: PLC0414  # a released name
+from gitops_rollout.traffic.service_route import resolve_service_route
 from gitops_rollout.traffic.step_traffic import with_default_traffic, without_traffic
 from gitops_rollout.traffic.validation import (
     UNKNOWN_GATEWAY,

@@ -21,7 +21,7 @@ import numpy as np
 import requests
 
 from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.probe._distance import LIMIT, PROMPTS, build_body, compare, read_answer
+from gitops_rollout.probe.distance import LIMIT, PROMPTS, build_body, compare, read_answer
 from tests.servers import llama, real_weights
 from tests.servers.api_server import wait_until
 from tests.servers.ports import reserve_port

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.kinds.revision._client_changes import predict_client_changes
+from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 
 VLLM = "vllm serve org/a"
 TOOLS = f"{VLLM} --enable-auto-tool-choice --tool-call-parser hermes"

@@ -9,9 +9,9 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import with_at
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.edits import release
-from gitops_rollout.kinds._deployment import check, manifest
-from gitops_rollout.kinds._deployment.kind import DEPLOYMENT
-from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL, with_derived_labels
+from gitops_rollout.kinds.deployment import check, manifest
+from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
+from gitops_rollout.kinds.observation.owner_label import OWNER_LABEL, with_derived_labels
 from tests.cli.shell import run
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import rollout

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.source._servers import find_server
+from gitops_rollout.source.model_servers import find_server
 from gitops_rollout.source.parsed_source import ObjectKey
 from tests.cli.shell import run
 from tests.onboarding.manifests import VLLM, deployment, service

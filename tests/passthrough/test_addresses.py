@@ -5,7 +5,7 @@ import base64
 import pytest
 import yaml
 
-from gitops_rollout.passthrough._addresses import WordIndex, find_mention, searched_text
+from gitops_rollout.passthrough.addresses import WordIndex, find_mention, searched_text
 from gitops_rollout.passthrough.references import Ref
 
 SERVICE = Ref("Service", "serving", "chat-frontend")

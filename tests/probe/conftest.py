@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.probe import client
-from gitops_rollout.probe._circumstances import Circumstances
+from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.targets import Target

@@ -5,10 +5,10 @@ from itertools import chain, repeat
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.kinds.revision._weights import list_weights
+from gitops_rollout.kinds.revision.weights import list_weights
 from gitops_rollout.probe import client
-from gitops_rollout.probe._distance import PROMPTS
-from gitops_rollout.probe._logprobs_risk import find_logprobs_risk
+from gitops_rollout.probe.distance import PROMPTS
+from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer

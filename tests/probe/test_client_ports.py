@@ -7,9 +7,9 @@ from threading import Thread
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.probe._client_ports import ClientPort
-from gitops_rollout.probe._pod_calls import probe_candidate, record_stable
 from gitops_rollout.probe.client import PodClient
+from gitops_rollout.probe.client_ports import ClientPort
+from gitops_rollout.probe.pod_calls import probe_candidate, record_stable
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from tests.servers.engine import PORT, Engine, loopback_address, serve_engine

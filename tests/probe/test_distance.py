@@ -5,8 +5,8 @@ import math
 import pytest
 
 from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.probe import _distance as distance
-from gitops_rollout.probe._distance import LIMIT, PROMPTS, choose_limit, compare, read_answer
+from gitops_rollout.probe import distance
+from gitops_rollout.probe.distance import LIMIT, PROMPTS, choose_limit, compare, read_answer
 
 USUAL = {"a": 0.6, "b": 0.3, "c": 0.05}
 SWAPPED = {"b": 0.6, "a": 0.3, "c": 0.05}

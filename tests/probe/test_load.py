@@ -5,10 +5,10 @@ from random import Random
 import pytest
 
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
-from gitops_rollout.probe._circumstances import Circumstances
-from gitops_rollout.probe._load import run_load
-from gitops_rollout.probe._pod_calls import probe_candidate
+from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.client import PodClient
+from gitops_rollout.probe.load_requests import run_load
+from gitops_rollout.probe.pod_calls import probe_candidate
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer

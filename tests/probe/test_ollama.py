@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
-from gitops_rollout.probe import _extra_models, client
+from gitops_rollout.probe import client, extra_models
 from gitops_rollout.rollout.state.facts import Answer
 from tests.probe.support import probe_ports
 from tests.servers import llama, ollama
@@ -54,14 +54,14 @@ def test_model_that_stable_cannot_load_either_holds_only_if_it_is_the_newest(mod
 
 
 def test_verdict_names_the_models_beyond_the_budget(compare, monkeypatch):
-    monkeypatch.setattr(_extra_models, "_MAX_SECONDS", 0)
-    monkeypatch.setattr(_extra_models, "_MAX_SECONDS_IN_DOWNTIME", 0)
+    monkeypatch.setattr(extra_models, "_MAX_SECONDS", 0)
+    monkeypatch.setattr(extra_models, "_MAX_SECONDS_IN_DOWNTIME", 0)
     result = compare(Ollama(STORE), Ollama((*STORE, ADDED)))
     assert f"not tested: {EMBED}, {OLD} (no time was left)" in result.description
 
 
 def test_new_model_beyond_the_budget_holds(monkeypatch):
-    monkeypatch.setattr(_extra_models, "_MAX_SECONDS", 0)
+    monkeypatch.setattr(extra_models, "_MAX_SECONDS", 0)
     with serve(Ollama(STORE)) as old, serve(Ollama((*STORE, ADDED, "second:1b"))) as new:
         result = probe_ports((old, new))
     assert (result.answer, "not tested: second:1b" in result.description) == (UNKNOWN, True)

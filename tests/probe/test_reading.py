@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.probe._accepted_changes import allow_accepted_changes
+from gitops_rollout.probe.accepted_changes import allow_accepted_changes
 from gitops_rollout.probe.judge import Stopped, run_probe
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.revision.history import History

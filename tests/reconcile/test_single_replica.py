@@ -8,7 +8,7 @@ from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.attempts import follow_attempt
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.probe._form_comparison import FormComparer
+from gitops_rollout.probe.form_comparison import FormComparer
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import Command

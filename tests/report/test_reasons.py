@@ -19,8 +19,6 @@ from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.room_wait import find_room_wait
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense, status_of
-from gitops_rollout.rollout.state._room import Shortage
-from gitops_rollout.rollout.state._room_use import RoomCheck, RoomUse
 from gitops_rollout.rollout.state.facts import LIVE, CapacityWait, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, Gate
 from gitops_rollout.rollout.state.model import (
@@ -35,6 +33,8 @@ from gitops_rollout.rollout.state.model import (
     Withdraw,
 )
 from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.rollout.state.room_use import RoomCheck, RoomUse
 from gitops_rollout.service.dashboard.rows import build_row
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 

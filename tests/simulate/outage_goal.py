@@ -22,7 +22,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.reconcile import publisher
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.observer import observe_world
-from gitops_rollout.simulate.cluster._nodes import UNMATCHED_LABEL
+from gitops_rollout.simulate.cluster.nodes import UNMATCHED_LABEL
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.excuses import Excuse

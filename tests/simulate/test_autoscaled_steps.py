@@ -6,7 +6,7 @@ from itertools import groupby
 import pytest
 import yaml
 
-from gitops_rollout.rollout.state import _live_groups
+from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
 from tests.simulate.support.fleet import Fleet
@@ -149,7 +149,7 @@ def test_a_rounded_step_that_fails_is_rolled_back():
 def test_an_empty_step_of_the_previous_release_restarts_no_pod(monkeypatch):
     fleet, member = start(2, route=False)
     with monkeypatch.context() as previous:
-        previous.setattr(_live_groups, "UNCOUNTED", 0)  # it stored no count
+        previous.setattr(live_groups, "UNCOUNTED", 0)  # it stored no count
         fleet.run(hours=1)
     before = member.world.snapshot.state
     assert (before.published.step, before.published.groups) == ("25pct", 0)

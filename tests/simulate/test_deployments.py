@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.reconcile.rules import _overlap
+from gitops_rollout.reconcile.rules import selector_overlap
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
@@ -137,8 +137,8 @@ def behind_load_balancer():
 @pytest.mark.parametrize("abort_at", [None, 100])
 @pytest.mark.parametrize("factor", [1, 3])
 def test_a_service_selects_both_revisions_only_while_a_pod_registers(monkeypatch, factor, abort_at):
-    wait_for = _overlap._wait_for
-    monkeypatch.setattr(_overlap, "_wait_for", lambda *arguments: factor * wait_for(*arguments))
+    wait_for = selector_overlap._wait_for
+    monkeypatch.setattr(selector_overlap, "_wait_for", lambda *arguments: factor * wait_for(*arguments))
     simulation = prepare_simulation(behind_load_balancer(), Faults(), load_time=LOAD_TIME)
 
     snapshots = play(simulation, abort_at)

@@ -9,10 +9,10 @@ from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
-from gitops_rollout.rollout.strategies import _planned_counts
+from gitops_rollout.rollout.strategies import planned_counts
 from gitops_rollout.simulate import engine
 from gitops_rollout.simulate.actors.observer import observe_world
-from gitops_rollout.simulate.cluster._counts import list_adapted, read_applied
+from gitops_rollout.simulate.cluster.controller_counts import list_adapted, read_applied
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE
@@ -189,7 +189,7 @@ def test_first_count_is_kept_under_a_self_healing_sync():
 
 
 def test_simulator_notices_a_count_that_is_not_guarded(monkeypatch):
-    monkeypatch.setattr(_planned_counts, "publish", lambda record, _known: record)
+    monkeypatch.setattr(planned_counts, "publish", lambda record, _known: record)
     simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
     list(simulation._calm())
     simulation.world.set_load(5)

@@ -8,7 +8,7 @@ from itertools import cycle
 import pytest
 import yaml
 
-from gitops_rollout.kinds.dynamograph._planner import planned_components
+from gitops_rollout.kinds.dynamograph.planner import planned_components
 from gitops_rollout.simulate import engine
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation

@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.rollout.state._room_use import RoomCheck
-from gitops_rollout.simulate.cluster._nodes import UNMATCHED_LABEL
+from gitops_rollout.rollout.state.room_use import RoomCheck
+from gitops_rollout.simulate.cluster.nodes import UNMATCHED_LABEL
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.simulate.support.full_cluster import prepare
 from tests.simulate.support.graph_runs import CLUSTER, WHOLE, beta

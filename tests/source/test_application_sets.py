@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 import yaml
 
-from gitops_rollout.source._application_sets import NotGenerated, generate_applications
-from gitops_rollout.source._go_template import render_go_template
+from gitops_rollout.source.application_sets import NotGenerated, generate_applications
+from gitops_rollout.source.go_template import render_go_template
 from tests.source.source_repo import SourceRepo
 
 FOLDERS = "{git: {directories: [{path: apps/*}, {path: apps/old, exclude: true}]}}"

@@ -3,8 +3,8 @@
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.passthrough.attachments._acceptance import find_refused, find_unaccepted
-from gitops_rollout.passthrough.attachments._mentions import find_mentions
+from gitops_rollout.passthrough.attachments.acceptance import find_refused, find_unaccepted
+from gitops_rollout.passthrough.attachments.mentions import find_mentions
 from gitops_rollout.passthrough.attachments.successors import Successor
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
-from gitops_rollout.api.policy._soak import AUTO, full_length
 from gitops_rollout.api.policy.fields import reorder
 from gitops_rollout.api.policy.parsing import (
     NEEDS_CLUSTER,
@@ -34,6 +33,7 @@ from gitops_rollout.api.policy.policy import (
     Step,
 )
 from gitops_rollout.api.policy.router_settings import RouterSettings
+from gitops_rollout.api.policy.soak import AUTO, full_length
 from gitops_rollout.api.policy.strategy import _STOP_FIRST, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence

@@ -16,7 +16,6 @@ from functools import lru_cache
 
 from gitops_rollout.api.duration import format_duration, parse_duration
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
-from gitops_rollout.api.policy._soak import AUTO, SHORTEST_AUTO_SECONDS, SOAK_CODEC, WrittenSoak
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.fields import (
@@ -38,6 +37,7 @@ from gitops_rollout.api.policy.fields import (
 )
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
+from gitops_rollout.api.policy.soak import AUTO, SHORTEST_AUTO_SECONDS, SOAK_CODEC, WrittenSoak
 from gitops_rollout.api.policy.steps import Share, step_faults
 from gitops_rollout.api.policy.strategy import (
     UNLIMITED,

@@ -15,7 +15,6 @@ from pydantic import BeforeValidator, Field, WithJsonSchema
 from gitops_rollout.api.base_model import ANY_FORM, DURATION_SCHEMA, DocumentModel, Duration
 from gitops_rollout.api.duration import DURATION_PATTERN
 from gitops_rollout.api.json_values import Json
-from gitops_rollout.api.policy._soak import WrittenSoak, parse_soak
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.calendar_schema import WindowModel
 from gitops_rollout.api.policy.checks_schema import CheckEntry
@@ -31,6 +30,7 @@ from gitops_rollout.api.policy.router_settings import (
     RouterMode,
     RouterSettings,
 )
+from gitops_rollout.api.policy.soak import WrittenSoak, parse_soak
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import (
     NO_HEADROOM_MESSAGE,

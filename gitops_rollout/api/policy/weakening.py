@@ -18,12 +18,12 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.policy._soak import format_soak
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
 from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.api.policy.soak import format_soak
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.api.text.wording import plural

@@ -14,7 +14,7 @@ from pydantic import Field, ValidationError, model_validator
 
 from gitops_rollout.api.json_values import Json, Object, with_at
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings._chart_repositories import ChartRepositoryModel
+from gitops_rollout.api.settings.chart_repositories import ChartRepositoryModel
 from gitops_rollout.api.settings.credentials_schema import (
     CredentialsPairModel,
     SignersModel,

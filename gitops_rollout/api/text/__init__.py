@@ -2,5 +2,5 @@
 
 `masking` hides credentials in values and messages, using `credential_names` to recognise them. `markdown`
 escapes untrusted text for pull requests and commit messages. `wording` formats counts and lists, and
-`changed_lines` the lines that differ between two texts. `_controls` removes control characters. No I/O.
+`changed_lines` the lines that differ between two texts. `controls` removes control characters. No I/O.
 """

@@ -7,7 +7,7 @@ acting on it.
 
 import re
 
-from gitops_rollout.api.text._controls import replace_controls, single_line
+from gitops_rollout.api.text.controls import replace_controls, single_line
 
 _JOINER = "\N{WORD JOINER}"
 """An invisible character that every forge treats as the end of a word."""

@@ -34,9 +34,9 @@ from gitops_rollout.cluster.apply.adoption import (
 )
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.apply.port import Applier
-from gitops_rollout.cluster.sync_tools._live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
+from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.errors import NotReadable, Refused

@@ -18,7 +18,7 @@ import typer
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.text._controls import printable_json
+from gitops_rollout.api.text.controls import printable_json
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli.exit_codes import ExitCode

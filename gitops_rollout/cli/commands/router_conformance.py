@@ -14,7 +14,7 @@ from typer import Argument, Option
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat, file_option
 from gitops_rollout.cli.printing import console

@@ -20,7 +20,7 @@ from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.duration import parse_duration_value
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.settings import ConfigMapMode
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.input_files import read_within_limit

@@ -31,7 +31,7 @@ from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.values import without
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.rollout_file import API_VERSION
 from gitops_rollout.traffic.kthena.selection import ENTRY_LABEL, NAME_LABEL, ROLE_NAME_LABEL, is_object_of

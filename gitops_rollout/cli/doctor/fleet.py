@@ -16,10 +16,10 @@ from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS
 from gitops_rollout.cluster.observe.traffic.kthena_router import KTHENA_TRAFFIC_KINDS
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests
-from gitops_rollout.output.render._services_folder import SERVICES
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.pass_report import Report
-from gitops_rollout.revision._objects import is_published_workload
+from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.source.parsed_source import Source
 
 

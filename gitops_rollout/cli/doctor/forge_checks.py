@@ -13,7 +13,7 @@ from gitops_rollout.api.pull_request import BranchRules
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.errors import RolloutError
-from gitops_rollout.forge._code_owners import describe_unasked_owners, find_code_owners
+from gitops_rollout.forge.code_owners import describe_unasked_owners, find_code_owners
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner

@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime
 
-from gitops_rollout.analysis._stored_labels import prefer_labels
+from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Policy, Proof
-from gitops_rollout.cli.doctor._label_checks import check_monitors
 from gitops_rollout.cli.doctor.fleet import Fleet
+from gitops_rollout.cli.doctor.label_checks import check_monitors
 from gitops_rollout.cli.doctor.series_probe import SeriesProbe
 from gitops_rollout.errors import NoAnswer
 from gitops_rollout.kinds.registry import workload_ref

@@ -14,14 +14,14 @@ from gitops_rollout.api.policy.parsing import GROUP
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.doctor.fleet import Fleet
-from gitops_rollout.cluster.observe._room import _volcano
-from gitops_rollout.cluster.observe._room._node_autoscalers import KARPENTER
 from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS
+from gitops_rollout.cluster.observe.room import volcano
+from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER
 from gitops_rollout.cluster.observe.traffic.route_acceptance import ParentRef
 from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.kinds.registry import kind_of
 from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.revision._objects import is_published_workload
+from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 
@@ -31,8 +31,8 @@ _ROOM_KINDS = (
     ("v1", "Node"),
     ("v1", "Pod"),
     ("scheduling.k8s.io/v1", "PriorityClass"),
-    (_volcano.API_VERSION, "Queue"),
-    (_volcano.API_VERSION, "PodGroup"),
+    (volcano.API_VERSION, "Queue"),
+    (volcano.API_VERSION, "PodGroup"),
     (KARPENTER, "NodePool"),
     (KARPENTER, "NodeClaim"),
 )

@@ -15,10 +15,10 @@ from functools import cache, partial
 
 from gitops_rollout.api.settings.settings import ForgeSettings
 from gitops_rollout.cli.doctor import cluster_checks
-from gitops_rollout.cli.doctor._gate_rehearsal import rehearse_gate
 from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warnings
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
+from gitops_rollout.cli.doctor.gate_rehearsal import rehearse_gate
 from gitops_rollout.cli.doctor.metric_checks import try_metric_checks
 from gitops_rollout.cli.doctor.permissions import (
     check_permissions,
@@ -31,7 +31,7 @@ from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, c
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.errors import RolloutError
-from gitops_rollout.forge._token_expiry import read_token_expiries, warn_of_expiries
+from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.ports import Metrics

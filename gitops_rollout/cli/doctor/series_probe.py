@@ -13,9 +13,9 @@ from math import isnan
 
 import promql_parser as promql
 
-from gitops_rollout.analysis._client_mistakes import USUAL_MISTAKES
-from gitops_rollout.analysis._exported_engines import find_exported_engines
+from gitops_rollout.analysis.client_mistakes import USUAL_MISTAKES
 from gitops_rollout.analysis.custom_check import excess_over_limits
+from gitops_rollout.analysis.exported_engines import find_exported_engines
 from gitops_rollout.analysis.wording import describe_bounds, format_value
 from gitops_rollout.api.metrics.engines import TITLES, Engine
 from gitops_rollout.api.metrics.pod_selectors import (

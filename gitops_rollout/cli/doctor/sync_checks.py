@@ -22,9 +22,9 @@ from gitops_rollout.cluster.sync_tools.syncers import (
 )
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
-from gitops_rollout.revision._objects import is_published_workload
+from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.semantics._flux_variables import list_open_variables
+from gitops_rollout.semantics.flux_variables import list_open_variables
 
 
 def check_sync_tools(

@@ -18,9 +18,9 @@ from pydantic import TypeAdapter
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import ask_checkout
-from gitops_rollout.onboarding._synced.overlays import BUILD_FOLDER
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER, POLICY_FOLDER
 from gitops_rollout.onboarding.repository import Checkout
+from gitops_rollout.onboarding.synced.overlays import BUILD_FOLDER
 from gitops_rollout.semantics.paths import format_path, iter_scalars
 
 _PATH_OPTIONS = ("password_file", "ca_file", "kubeconfig", "key_file", "deploy")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import typer
 
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.cli.help_page import fill
 from gitops_rollout.cli.init.next_steps import NextSteps
 from gitops_rollout.cli.printing import console

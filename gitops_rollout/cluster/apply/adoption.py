@@ -40,7 +40,7 @@ from gitops_rollout.output.manifests import (
     read_manifests,
     read_rollout_document,
 )
-from gitops_rollout.revision._objects import is_published_workload
+from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.source.restriction import Restriction
 
 ObjectAction = Callable[

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
-from gitops_rollout.cluster.apply._services import list_source_services
 from gitops_rollout.cluster.apply.folder import OutputFolder, apply_folder
+from gitops_rollout.cluster.apply.followed_services import list_source_services
 from gitops_rollout.cluster.apply.inventory import InventoryItem, ObjectFingerprint
 from gitops_rollout.cluster.apply.inventory_reader import read_inventory
 from gitops_rollout.cluster.apply.messages import NOT_ALLOWED

@@ -12,7 +12,6 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.apply import messages
-from gitops_rollout.cluster.apply._services import is_controllers_address, is_reset_address
 from gitops_rollout.cluster.apply.field_conflicts import (
     counts_to_keep,
     foreign_partitions,
@@ -21,6 +20,7 @@ from gitops_rollout.cluster.apply.field_conflicts import (
     resolve_planned_counts,
     shuts_down_autoscaled,
 )
+from gitops_rollout.cluster.apply.followed_services import is_controllers_address, is_reset_address
 from gitops_rollout.cluster.apply.inventory import (
     InventoryItem,
     ObjectFingerprint,

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, mapping, text
-from gitops_rollout.cluster.client._unplaced import list_unplaced_pods
+from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 from gitops_rollout.errors import NotReadable, NotServed
 from gitops_rollout.ports import Admission, Cluster
 

@@ -11,14 +11,14 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.cluster.observe._reading import or_empty
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
+from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.targets import ADAPTER, HPA, SOURCE_SPEC, Target, scale_target_name
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.pins import pin_items
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.phases.source_spec.replica_ownership import counts_to_release
 from gitops_rollout.rollout.state.autoscaling import LiveScale
 from gitops_rollout.rollout.state.facts import LIVE, OWNED, Answer, Fact, FactType, Finding, Observation

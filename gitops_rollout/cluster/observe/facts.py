@@ -53,7 +53,6 @@ from gitops_rollout.cluster.observe.sync_status import (
     unpruned_statuses,
     worst_sync_status,
 )
-from gitops_rollout.cluster.observe.traffic._services import LiveServices
 from gitops_rollout.cluster.observe.traffic.drain_timer import check_drain_time
 from gitops_rollout.cluster.observe.traffic.kthena_router import (
     RouterView,
@@ -71,13 +70,14 @@ from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     is_kthena_router,
 )
 from gitops_rollout.cluster.observe.traffic.route_conflicts import check_route_uncontested
-from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL
-from gitops_rollout.kinds.observation._ports import PodPorts
+from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
+from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
+from gitops_rollout.kinds.observation.ports import PodPorts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.validation.names import _workload_stem
-from gitops_rollout.revision._objects import is_workload_manifest
 from gitops_rollout.revision.history import History
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import (
@@ -104,8 +104,8 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._open_connections import stopped_senders
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.open_connections import stopped_senders
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.timeline.rows import ReplicaCount
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"

@@ -19,29 +19,28 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.client._unplaced import list_unplaced_pods
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.cluster.observe._failed_pods import FailedPod, FailedPodStore
-from gitops_rollout.cluster.observe._planned_counts import add_planned_counts
-from gitops_rollout.cluster.observe._pod_evidence import choose_output, gather_evidence
-from gitops_rollout.cluster.observe._reading import or_empty
+from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 from gitops_rollout.cluster.observe.adoption import inspect_running_workload
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.cluster.observe.autoscalers import add_autoscaling
 from gitops_rollout.cluster.observe.facts import POOL, ROUTE, FactEvaluator, LiveObjects
+from gitops_rollout.cluster.observe.failed_pods import FailedPod, FailedPodStore
+from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.own_objects import OwnObjectFinder, OwnObjects
+from gitops_rollout.cluster.observe.planned_counts import add_planned_counts
+from gitops_rollout.cluster.observe.pod_evidence import choose_output, gather_evidence
 from gitops_rollout.cluster.observe.pod_probes import find_non_serving_pods
 from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version, version_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.cluster.observe.replicas._disruptions import add_lost_nodes
 from gitops_rollout.cluster.observe.replicas.capacity_waits import CapacityWaitFinder
+from gitops_rollout.cluster.observe.replicas.disruptions import add_lost_nodes
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
 from gitops_rollout.cluster.observe.senders import SenderReader
 from gitops_rollout.cluster.observe.traffic import kthena_router
-from gitops_rollout.cluster.observe.traffic._services import LiveServices
 from gitops_rollout.cluster.observe.traffic.backends import BackendChecker
 from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     NamespacedName,
@@ -49,22 +48,23 @@ from gitops_rollout.cluster.observe.traffic.route_acceptance import (
     route_parents,
 )
 from gitops_rollout.cluster.observe.traffic.router_acknowledgements import RouterReplies
+from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
-from gitops_rollout.kinds.observation._owner_label import server_side_selector, with_derived_labels
+from gitops_rollout.kinds.observation.owner_label import server_side_selector, with_derived_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Cluster
-from gitops_rollout.revision._objects import is_workload_manifest
-from gitops_rollout.rollout.phases.observation._start_errors import REPORT_AFTER
+from gitops_rollout.revision.workload_objects import is_workload_manifest
+from gitops_rollout.rollout.phases.observation.start_errors import REPORT_AFTER
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Finding, Observation
 from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._services import list_route_services
+from gitops_rollout.rollout.traffic.selected_revisions import list_route_services
 from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
 from gitops_rollout.traffic.kthena.objects import RouterObjects

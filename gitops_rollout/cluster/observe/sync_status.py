@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.cluster._tracking import tracking_application, untrack_command
+from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.fields.managers import format_path, managers_of, value_at
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable

@@ -14,7 +14,7 @@ from gitops_rollout.report.replica_counts import count_revision_replicas
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 _TRANSITION_FIELDS = ("phase", "stable", "candidate", "step", "gate")
 """The status fields whose change causes an Event."""

@@ -19,7 +19,7 @@ from gitops_rollout.cluster.sync_tools.owners import (
     windows_of,
 )
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION, SyncTools, is_automated
-from gitops_rollout.kinds._deployment.restarts import RESTARTED_AT, is_in_manifest
+from gitops_rollout.kinds.deployment.restarts import RESTARTED_AT, is_in_manifest
 from gitops_rollout.output.object_names import ObjectName
 
 Edit = Callable[[Object], Object]

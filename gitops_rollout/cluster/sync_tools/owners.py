@@ -12,7 +12,7 @@ from enum import Enum, auto
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.parsing import GROUP
 from gitops_rollout.api.settings.settings import OutputSettings
-from gitops_rollout.cluster import _tracking
+from gitops_rollout.cluster import argocd_tracking
 from gitops_rollout.cluster.observe.fields.managers import managers_of
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
@@ -30,7 +30,7 @@ from gitops_rollout.passthrough.sync_review import SyncHold
 
 MANAGER = "gitops-rollout-adopt"
 """The field manager of a hand-over. Flux would undo the changes of one whose name starts with `kubectl`."""
-TRACKING_ID = _tracking.TRACKING_ID
+TRACKING_ID = argocd_tracking.TRACKING_ID
 FLUX_RECONCILE = "kustomize.toolkit.fluxcd.io/reconcile"
 WINDOW_DESCRIPTION = "Its objects were handed over to gitops-rollout"
 
@@ -157,7 +157,7 @@ def marks_of(live: Object) -> Iterator[ObjectName]:
         namespace, name = (text(labels.get(label)) for label in mark_labels(kind))
         if name:
             yield tool_object(kind, namespace, name)
-    if application := _tracking.tracking_application(live):
+    if application := argocd_tracking.tracking_application(live):
         namespace, _, name = application.rpartition("_")
         yield tool_object(APPLICATION, namespace, name)
 

@@ -11,12 +11,12 @@ from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.errors import ClusterUnavailable, NotServed
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.output.render._services_folder import SERVICES
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.ports import Cluster
-from gitops_rollout.rollout.state._services import FollowedService
 from gitops_rollout.rollout.state.facts import SyncState
+from gitops_rollout.rollout.state.followed_service import FollowedService
 
 KUSTOMIZATION, HELM_RELEASE, GIT_REPOSITORY = "Kustomization", "HelmRelease", "GitRepository"
 APPLICATION, APPLICATION_SET, PROJECT = "Application", "ApplicationSet", "AppProject"

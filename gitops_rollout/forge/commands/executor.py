@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import Refused, RolloutError, UnknownWorkload
-from gitops_rollout.forge._merge_refusals import MergeWait
 from gitops_rollout.forge.commands.comments import MERGED
 from gitops_rollout.forge.commands.scanner import UserAction
 from gitops_rollout.forge.commands.syntax import ParsedCommand, command_line, parse_command
+from gitops_rollout.forge.merge_refusals import MergeWait
 from gitops_rollout.forge.pull_requests.gate_status import GateStatuses
 from gitops_rollout.gates.manual_edits import gate_identity
 from gitops_rollout.gates.metadata import GateBranch

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
-from gitops_rollout.forge._idle_gates import most_recent
 from gitops_rollout.forge.cache import CLOCK_SKEW, ForgeCache
 from gitops_rollout.forge.commands.comments import CommentCommand, unanswered_commands
 from gitops_rollout.forge.commands.trusted_replies import read_conversation
+from gitops_rollout.forge.idle_gates import most_recent
 from gitops_rollout.forge.isolation import FailureIsolation, raise_error
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
 from gitops_rollout.gates.metadata import GateBranch, GateMetadata, gate_of

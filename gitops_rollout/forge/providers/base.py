@@ -13,9 +13,9 @@ from urllib.parse import quote
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.pull_request import Comment, PullRequest, PullRequestContent, PullRequestState
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
-from gitops_rollout.forge.providers._open_requests import OpenRequests
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi
 from gitops_rollout.forge.providers.issue_comments import int_field, post_comment, user_login
+from gitops_rollout.forge.providers.open_requests import OpenRequests
 
 _EXPIRY_LOOKUP_SECONDS = 3600
 _WITHDRAWN_MARK = "\n\n<!-- closed by gitops-rollout -->"

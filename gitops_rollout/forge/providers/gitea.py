@@ -27,7 +27,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
-from gitops_rollout.forge._merge_refusals import MergeWait
+from gitops_rollout.forge.merge_refusals import MergeWait
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import GitHubStyleClient, current_request, parse_pull

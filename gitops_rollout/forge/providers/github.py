@@ -31,7 +31,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
-from gitops_rollout.forge._merge_refusals import InQueue, JoinedQueue, MergeWait
+from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait
 from gitops_rollout.forge.providers import github_graphql as queries
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query

@@ -30,7 +30,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
-from gitops_rollout.forge._merge_refusals import InQueue, JoinedQueue, MergeWait
+from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait
 from gitops_rollout.forge.providers import permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import ForgeClient, current_request, first_merged

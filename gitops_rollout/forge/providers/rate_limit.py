@@ -17,7 +17,7 @@ from threading import Lock
 
 from gitops_rollout.api.json_values import Json, parse_natural
 from gitops_rollout.errors import ForgeUnavailable
-from gitops_rollout.forge.providers._open_requests import OpenRequests
+from gitops_rollout.forge.providers.open_requests import OpenRequests
 
 
 class Urgency(IntEnum):

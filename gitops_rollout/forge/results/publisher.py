@@ -20,7 +20,7 @@ from gitops_rollout.forge.isolation import FailureIsolation
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
 from gitops_rollout.forge.results import wording
 from gitops_rollout.forge.results.source_commit import ResultSource
-from gitops_rollout.gates.text._changed_settings import describe_changed_setting
+from gitops_rollout.gates.text.changed_settings import describe_changed_setting
 from gitops_rollout.gates.text.message_layout import command_target, in_pipeline
 from gitops_rollout.gates.text.rollback_notice import quote
 from gitops_rollout.kinds.protocol import Kind
@@ -31,7 +31,7 @@ from gitops_rollout.ports import Forge, Repository
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.room_wait import RoomWait
 from gitops_rollout.revision.describe import describe_revision
-from gitops_rollout.rollout.phases.observation._start_errors import list_blocked_pods
+from gitops_rollout.rollout.phases.observation.start_errors import list_blocked_pods
 from gitops_rollout.rollout.state.facts import ObservedPod
 from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
 from gitops_rollout.rollout.state.model import State

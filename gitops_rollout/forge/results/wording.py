@@ -18,8 +18,8 @@ from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic._rounds import has_given_up_capacity
-from gitops_rollout.rollout.traffic._routes import published_share
+from gitops_rollout.rollout.traffic.rounds import has_given_up_capacity
+from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 _MARK = "<!-- rollout-result "
 _ALERTS = re.compile(r"<!-- rollout-alerts ([a-z ]+) -->$")

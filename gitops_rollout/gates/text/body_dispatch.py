@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from itertools import dropwhile
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text import _service_route
+from gitops_rollout.gates.text import service_route
 from gitops_rollout.gates.text.complete_gate import complete_gate_lines
 from gitops_rollout.gates.text.context import FactsHeading, GateContext, is_checked_by_service
 from gitops_rollout.gates.text.delete_gates import delete_gate_lines, unprotected_gate_lines
@@ -52,7 +52,7 @@ def gate_body_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[
     if is_checked_by_service(context.state, gate):
         lines = _without_facts(lines)
     elif context.state.candidate is not None:
-        lines += _service_route.selector_lines(key, context.state)
+        lines += service_route.selector_lines(key, context.state)
     return [
         *lines,
         *metric_check_lines(key, context),

@@ -9,7 +9,7 @@ has its own object, called a graph; for Kthena versions whose status is unreliab
 from collections.abc import Iterator
 
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.gates.text import _service_route
+from gitops_rollout.gates.text import service_route
 from gitops_rollout.gates.text.context import CONFIRM_HEADING, GateContext, confirmation_lines
 from gitops_rollout.gates.text.step_gates.whole_graph import leftover_cleanup_lines
 from gitops_rollout.output.render.diff_text import component_display_name
@@ -59,7 +59,7 @@ def _distinct_labels(retired: Revision, remaining: Revision) -> Iterator[tuple[s
 def complete_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the gate that confirms that only one revision still runs."""
     if strategy_traits(context.kind).object_per_revision:
-        return [*parallel_complete_lines(context), *_service_route.address_gap_lines(key, context, gate)]
+        return [*parallel_complete_lines(context), *service_route.address_gap_lines(key, context, gate)]
     pod_commands, image_lines = leftover_pod_commands(key, context), _compare_images_lines(key, context)
     if pod_commands:
         return [*_complete_by_pod_count(context, pod_commands), *image_lines]

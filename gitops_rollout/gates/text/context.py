@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import HttpRoute, route_of
+from gitops_rollout.rollout.traffic.route_kinds import HttpRoute, route_of
 from gitops_rollout.rollout.transitions import required_facts
 
 DETAILS_HEADING = "Details:"

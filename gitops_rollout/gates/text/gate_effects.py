@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from typing import assert_never
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text._next_merge import needs_merge
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.next_merge import needs_merge
 from gitops_rollout.gates.text.pod_impact import (
     NO_RESTART,
     describe_deleted_pods,

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from itertools import groupby, takewhile
 from typing import assert_never
 
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.body_dispatch import gate_body_lines

@@ -13,7 +13,7 @@ import re
 from dataclasses import replace
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.gates.metadata import GateBranch
 from gitops_rollout.gates.text.context import DETAILS_HEADING

@@ -8,12 +8,12 @@ from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import RATE_LIMIT, Gateway
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.text._next_merge import needs_merge
 from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
+from gitops_rollout.gates.text.next_merge import needs_merge
 from gitops_rollout.output.render.diff_text import change_line, value_text
 from gitops_rollout.rollout.state.gate import TAKE_OVER, Gate
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._selectors import publishable_selector
+from gitops_rollout.rollout.traffic.adopted_selectors import publishable_selector
 from gitops_rollout.rollout.traffic.model_servers import adds_only_rate_limit
 from gitops_rollout.traffic.pools import Pool
 from gitops_rollout.traffic.resolve import format_picker

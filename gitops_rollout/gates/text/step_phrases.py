@@ -12,13 +12,13 @@ from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.gates.text._changed_settings import describe_changed_field, describe_changed_setting
-from gitops_rollout.gates.text._next_merge import needs_merge
+from gitops_rollout.gates.text.changed_settings import describe_changed_field, describe_changed_setting
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.next_merge import needs_merge
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, Gate, rollout_steps
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 COMPLETE_COMES_NEXT = f"the gate `{COMPLETE}` ends the rollout"
 _MAX_TITLE_CHARS = 72

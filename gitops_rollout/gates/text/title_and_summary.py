@@ -15,11 +15,11 @@ from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Proof
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.gates.text import _service_route
-from gitops_rollout.gates.text._next_merge import needs_merge
+from gitops_rollout.gates.text import service_route
 from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
 from gitops_rollout.gates.text.gate_effects import GateEffect, describe_gate_effect
 from gitops_rollout.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
+from gitops_rollout.gates.text.next_merge import needs_merge
 from gitops_rollout.gates.text.pod_impact import describe_moved_pods
 from gitops_rollout.gates.text.rollback_notice import is_rollback
 from gitops_rollout.gates.text.step_gates.checklist import describe_waived_facts
@@ -57,7 +57,7 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.parallel.next_gate import weight_during_round
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._routes import published_share, route_of
+from gitops_rollout.rollout.traffic.route_kinds import published_share, route_of
 
 STAYS = "the rollout then stays at its current step"
 _ALL_REPLICAS = "all replicas"
@@ -156,7 +156,7 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
     version, follow_up = version_names(context, gate.revision)[0], _describe_follow_up(context, gate)
     if gate.partition is None:
         shift = f"sends {_describe_shift(context, gate)} to {version}"
-        if _service_route.selects_candidate(context.state) and gate.weight != 100:
+        if service_route.selects_candidate(context.state) and gate.weight != 100:
             shift = f"starts its soak, and {version} keeps {_describe_shift(context, gate)}"
         return GateEffect(f"{step} {shift}", next=follow_up)
     on_merge = f"{step} runs {version} on {_replicas_after_merge(context, gate)}"
@@ -171,12 +171,12 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
     if strategy_traits(context.kind).object_per_revision:
         weight = weight_during_round(context.kind, context.history, context.state, gate)
         if weight > context.state.published.traffic_percent:
-            share = _service_route.share_at_weight(context.state, weight)
+            share = service_route.share_at_weight(context.state, weight)
             on_merge += f"; its ready replicas get {share}% of traffic at once, while the new ones load"
-    if _service_route.selects_candidate(context.state):
-        grown = _service_route.grow_candidate(context, gate, _approved_partition(context, gate))
+    if service_route.selects_candidate(context.state):
+        grown = service_route.grow_candidate(context, gate, _approved_partition(context, gate))
         on_merge += (
-            f". {_service_route.name_services(grown)} sends requests to the new pods as soon as they are "
+            f". {service_route.name_services(grown)} sends requests to the new pods as soon as they are "
             f"ready, so this merge approves their traffic: {published_share(grown)}% in all"
         )
     return GateEffect(on_merge, describe_moved_pods(key, context, gate), follow_up)
@@ -230,16 +230,14 @@ def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:
     ):
         return None
     if route_of(state).selects_pods:
-        return Traffic(
-            weight=_service_route.forecast_share(context, gate, _approved_partition(context, gate))
-        )
+        return Traffic(weight=service_route.forecast_share(context, gate, _approved_partition(context, gate)))
     return next((step.traffic for step in rollout_steps(context.kind, state) if step.name == gate.step), None)
 
 
 def _describe_shift(context: GateContext, gate: Gate) -> str:
     """Describe the candidate's traffic after a gate that moves no replicas."""
     return _describe_traffic(
-        Traffic(bool(gate.header), _service_route.share_at_weight(context.state, gate.weight or 0))
+        Traffic(bool(gate.header), service_route.share_at_weight(context.state, gate.weight or 0))
     )
 
 
@@ -306,11 +304,11 @@ def _keeps_last_replicas(context: GateContext, gate: Gate) -> bool:
 
 def _describe_service_step(context: GateContext, gate: Gate) -> str:
     """Describe what follows a step that changes no selector of its Service route; else ""."""
-    share = _service_route.forecast_share(context, gate, _approved_partition(context, gate))
+    share = service_route.forecast_share(context, gate, _approved_partition(context, gate))
     next_gate = describe_next_gate(context, gate)
     if not share and _approved_partition(context, gate) == _step_partition(context, gate):
-        return f"{_service_route.explain_no_traffic(context, gate)}; then {next_gate}"
-    if share == 100 or not _service_route.selects_candidate(context.state):
+        return f"{service_route.explain_no_traffic(context, gate)}; then {next_gate}"
+    if share == 100 or not service_route.selects_candidate(context.state):
         return ""
     if _included_traffic(context, gate) is not None:
         return f"when the new replicas are ready, {next_gate}"

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.gates.text import _service_route
+from gitops_rollout.gates.text import service_route
 from gitops_rollout.gates.text.context import GateContext, confirmation_lines, describe_acceptance
 from gitops_rollout.gates.text.metric_checks_section import in_flight_note
 from gitops_rollout.gates.text.route_gates import picker_facts, pool_of_gate
@@ -19,9 +19,9 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._open_connections import stopped_senders
-from gitops_rollout.rollout.traffic._rounds import weight_to_publish
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.open_connections import stopped_senders
+from gitops_rollout.rollout.traffic.rounds import weight_to_publish
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
 def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:
@@ -84,7 +84,7 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
         effects.append(f"Requests with the header `{header}` then go to {gate.revision}.")
     if gate.weight == 100:
         first = weight_to_publish(context.kind, state, gate)
-        first = _service_route.share_at_weight(state, first)
+        first = service_route.share_at_weight(state, first)
         rounds = f": {first}% at once, and the rest after the soak" if first < 100 else ""
         effects.append(f"All traffic then goes to {gate.revision}{rounds}.")
     if not gate.header and state.published.header:
@@ -107,8 +107,8 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
 
 def _describe_selection(context: GateContext, gate: Gate) -> str:
     state = context.state
-    services = _service_route.name_services(state)
-    share = _service_route.share_at_weight(state, gate.weight or 0)
+    services = service_route.name_services(state)
+    share = service_route.share_at_weight(state, gate.weight or 0)
     if state.published.has_traffic:
         return f"{services} selects both revisions already. The soak starts, and stable may then shrink."
     return (
@@ -148,8 +148,8 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
         losing = {graphs.graph_name_of(state, state.stable, name) or state.stable for name in stable_replicas}
         keep = _names_with_verb(sorted(losing), "keeps", "keep")
         outcome = f"{keep} only the replicas that its traffic needs: {changes}"
-        if _service_route.selects_candidate(state):
-            share = _service_route.share_after_shrinking(state, stable_replicas)
+        if service_route.selects_candidate(state):
+            share = service_route.share_after_shrinking(state, stable_replicas)
             outcome += f". {state.candidate} then gets {share}% of traffic"
     elif state.shares_object:
         outcome = f"no pod changes, because {state.stable} has already stopped"

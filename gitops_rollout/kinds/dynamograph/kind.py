@@ -17,7 +17,7 @@ from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
-from gitops_rollout.kinds.dynamograph import _planner, manifest, schema
+from gitops_rollout.kinds.dynamograph import manifest, planner, schema
 from gitops_rollout.kinds.dynamograph.constants import WORKLOAD_PROVIDER
 from gitops_rollout.kinds.dynamograph.observation import live_object, observer, pod_labels
 from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
@@ -30,11 +30,11 @@ from gitops_rollout.kinds.dynamograph.rendering.strategies import (
 )
 from gitops_rollout.kinds.dynamograph.replica_limits import keep_endpoint_pickers, min_replicas
 from gitops_rollout.kinds.dynamograph.revision import (
-    _update_limits,
     canonical_form,
     impact,
     mid_update,
     spelling,
+    update_limits,
 )
 from gitops_rollout.kinds.dynamograph.revision import controls as _controls
 from gitops_rollout.kinds.dynamograph.validation import check, immutable_fields, policy_rules
@@ -115,7 +115,7 @@ class DynamoGraphKind(Kind):
         )
 
     def count_stopped_first(self, before: Object, after: Object, controls: Object) -> Thresholds:
-        return _update_limits.count_stopped_first(before, after, controls, self.operator_mode)
+        return update_limits.count_stopped_first(before, after, controls, self.operator_mode)
 
     def canonical(self, text: Object) -> Json:
         return canonical_form.revision_form(text)
@@ -169,13 +169,13 @@ class DynamoGraphKind(Kind):
         return _controls.with_scaling_adapters(controls, adapters)
 
     def planners(self, text: Object) -> frozenset[str]:
-        return frozenset(planner.name for planner in _planner.find_planners(text))
+        return frozenset(found.name for found in planner.find_planners(text))
 
     def planned_components(self, text: Object, controls: Object) -> frozenset[str]:
-        return _planner.planned_components(text, controls)
+        return planner.planned_components(text, controls)
 
     def planned_minimums(self, text: Object) -> Thresholds:
-        return _planner.planned_minimums(text)
+        return planner.planned_minimums(text)
 
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
         return _controls.retain_removed_components(old, new, components)

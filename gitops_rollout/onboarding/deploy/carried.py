@@ -11,14 +11,14 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.output.render.flux import PART_LABEL
-from gitops_rollout.passthrough._post_build import PARTS, merge_post_builds
+from gitops_rollout.passthrough.post_build import PARTS, merge_post_builds
 from gitops_rollout.passthrough.sync_review import list_carried
-from gitops_rollout.semantics._flux_variables import OPEN_VARIABLES
-from gitops_rollout.source._sync_overlays import find_overlays
-from gitops_rollout.source.kustomize._post_build import POST_BUILD
+from gitops_rollout.semantics.flux_variables import OPEN_VARIABLES
+from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
+from gitops_rollout.source.sync_overlays import find_overlays
 
 _PARTS_BY_FIELD = {
     "decryption": "=others",

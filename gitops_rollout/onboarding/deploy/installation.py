@@ -11,10 +11,10 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.forge._code_owners import describe_unasked_owners
+from gitops_rollout.forge.code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
-from gitops_rollout.onboarding.deploy._applied_kinds import list_resources
+from gitops_rollout.onboarding.deploy.applied_kinds import list_resources
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script

@@ -10,8 +10,8 @@ from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAI
 from gitops_rollout.kinds.modelserving.revision.canonical_form import roles_by_name
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.registry import exposure_of
-from gitops_rollout.onboarding.proposal._servers import find_port
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, namespace_of
+from gitops_rollout.onboarding.proposal.server_ports import find_port
 from gitops_rollout.revision.record import NO_INJECTION
 
 ENGINE_MONITOR = "rollout-checks-kthena"

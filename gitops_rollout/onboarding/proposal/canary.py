@@ -20,18 +20,18 @@ from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.onboarding.proposal import frontend, probe, steps
-from gitops_rollout.onboarding.proposal._service_routes import (
+from gitops_rollout.onboarding.proposal.checks import Checks, _explain_checks
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
+from gitops_rollout.onboarding.proposal.service_routes import (
     describe_direct_callers,
     describe_shared_labels,
     explain_missing_route,
     find_service_routes,
 )
-from gitops_rollout.onboarding.proposal.checks import Checks, _explain_checks
-from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
-from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
-from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
+from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision

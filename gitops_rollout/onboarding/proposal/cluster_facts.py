@@ -7,16 +7,16 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe._room import _nodes
+from gitops_rollout.cluster.observe.room import nodes
 from gitops_rollout.kinds.registry import KINDS, kind_of, known_kinds
 from gitops_rollout.passthrough.attachments.findings import LivePolicies
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.source._servers import find_server
+from gitops_rollout.source.model_servers import find_server
 
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
 _QUERY_PORTS = ("web", "http-web", "http")
-name_of = _nodes.name_of
-namespace_of = _nodes.namespace_of
+name_of = nodes.name_of
+namespace_of = nodes.namespace_of
 
 
 @dataclass(frozen=True)

@@ -11,13 +11,13 @@ from math import inf
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
-from gitops_rollout.cluster.observe._room._ledger import Demand, Ledger
-from gitops_rollout.cluster.observe._room._node_autoscalers import Growth, NodeAutoscalers
-from gitops_rollout.cluster.observe._room._nodes import is_active, may_use, namespace_of
-from gitops_rollout.cluster.observe._room._replacement import list_started, object_name, own_name_pattern
-from gitops_rollout.cluster.observe._room._rivals import NodeMatcher, find_rivals
-from gitops_rollout.cluster.observe._room._volcano import DEFAULT_QUEUE, QUEUE_ANNOTATION, VOLCANO, Queues
 from gitops_rollout.cluster.observe.replicas.quotas import is_in_scope
+from gitops_rollout.cluster.observe.room.node_autoscalers import Growth, NodeAutoscalers
+from gitops_rollout.cluster.observe.room.nodes import is_active, may_use, namespace_of
+from gitops_rollout.cluster.observe.room.placement import Demand, Ledger
+from gitops_rollout.cluster.observe.room.replacement import list_started, object_name, own_name_pattern
+from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
+from gitops_rollout.cluster.observe.room.volcano import DEFAULT_QUEUE, QUEUE_ANNOTATION, VOLCANO, Queues
 from gitops_rollout.kinds.accelerators import accelerators_by_resource, read_accelerators
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.kinds.registry import kind_named

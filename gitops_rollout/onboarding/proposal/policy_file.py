@@ -6,8 +6,8 @@ import textwrap
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.policy.soak import AUTO
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit

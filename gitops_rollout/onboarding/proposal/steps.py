@@ -15,7 +15,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.strategies.parallel.surge import forecast_surge
-from gitops_rollout.rollout.traffic._service_share import why_share_cannot_follow
+from gitops_rollout.rollout.traffic.service_share import why_share_cannot_follow
 from gitops_rollout.source.lint.steps import StepForecast
 
 

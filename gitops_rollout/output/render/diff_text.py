@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.text._controls import single_line
+from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WHOLE

@@ -1,7 +1,7 @@
 """Render kustomization.yaml files.
 
 They list resources and use no generators, so Argo CD and Flux apply the manifests that reviewers see in Git.
-The only patches are those of `namespace_patches` and `_services_folder`.
+The only patches are those of `namespace_patches` and `services_folder`.
 """
 
 from collections.abc import Sequence

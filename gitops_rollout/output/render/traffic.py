@@ -23,8 +23,8 @@ from gitops_rollout.output.render.object_files import render_live_object
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._selectors import publishable_pool_selector
-from gitops_rollout.rollout.traffic._services import published_selectors
+from gitops_rollout.rollout.traffic.adopted_selectors import publishable_pool_selector
+from gitops_rollout.rollout.traffic.selected_revisions import published_selectors
 from gitops_rollout.traffic.gateway_api.render import render_reference_grants, rule_name_suffix
 from gitops_rollout.traffic.kthena.objects import rules_of
 from gitops_rollout.traffic.objects import render_pool, render_route, route_backends

@@ -21,9 +21,9 @@ from functools import partial
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents._objects import read_object
-from gitops_rollout.kinds._worker_counts import stopped_workers
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.worker_counts import stopped_workers
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import (
@@ -41,8 +41,8 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies._planned_counts import apply_to_controls
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.planned_counts import apply_to_controls
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import RESTORING_STEP

@@ -30,8 +30,8 @@ from gitops_rollout.passthrough.attachments.successors import (
 )
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import read_references
-from gitops_rollout.reconcile.objects._stored import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.written_references import read_written_policies
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.model import State

@@ -16,8 +16,8 @@ from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.metric_selectors import Rename
 from gitops_rollout.kinds.autoscalers.targets import Target, scale_target_name
 from gitops_rollout.output.render.root import OTHERS
-from gitops_rollout.reconcile.objects._stored import read_state
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.stored_objects import read_state
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.rollout_file import BadRolloutFile

@@ -17,11 +17,10 @@ from dataclasses import dataclass, field
 from gitops_rollout.api.json_values import Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents._objects import read_object as read_object  # noqa: PLC0414  # re-exported
+from gitops_rollout.documents.published_manifest import read_object as read_object  # noqa: PLC0414  # re-exported
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
-from gitops_rollout.output.render._services_folder import SERVICES
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
 from gitops_rollout.output.render.root import (
     CLUSTER,
@@ -35,10 +34,11 @@ from gitops_rollout.output.render.root import (
     render_aggregates,
     render_passthrough_folder,
 )
-from gitops_rollout.passthrough._edits.finder import WATCHED_KINDS, Edit
+from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.passthrough.attachments.gaps import COPY_OF
+from gitops_rollout.passthrough.edits.finder import WATCHED_KINDS, Edit
 from gitops_rollout.passthrough.reference_index import DATA_KINDS, parse_object
-from gitops_rollout.reconcile._chart_record import ChartRecord
+from gitops_rollout.reconcile.chart_record import ChartRecord
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source

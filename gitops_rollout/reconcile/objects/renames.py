@@ -12,11 +12,11 @@ from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds._deployment.manifest import KIND as DEPLOYMENT
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALER_VERSIONS
+from gitops_rollout.kinds.deployment.manifest import KIND as DEPLOYMENT
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.passthrough._deployment_names import warn_of_named_deployment
+from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough.selectors import SENDING_KINDS
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan

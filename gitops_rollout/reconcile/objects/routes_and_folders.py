@@ -27,7 +27,7 @@ from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.traffic import ADDRESS_PREFIX, KUSTOMIZATION, ROUTE_PATHS
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough._followed import list_addresses
+from gitops_rollout.passthrough.followed_services import list_addresses
 from gitops_rollout.reconcile.objects.passthrough import object_path
 from gitops_rollout.reconcile.objects.shared_routes import UserRoutes, divide_routes
 from gitops_rollout.reconcile.snapshot import Snapshot

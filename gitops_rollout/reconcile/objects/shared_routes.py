@@ -16,9 +16,9 @@ from gitops_rollout.kinds.autoscalers.targets import with_source_spec
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
-from gitops_rollout.reconcile.objects._stored import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
 from gitops_rollout.reconcile.objects.service_monitors import exclude_pools
+from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic import routing

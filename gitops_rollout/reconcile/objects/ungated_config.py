@@ -13,7 +13,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
-from gitops_rollout.semantics._flux_variables import (
+from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
 )
 from gitops_rollout.semantics.sops import is_encrypted

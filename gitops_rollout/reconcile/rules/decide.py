@@ -9,17 +9,17 @@ from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
-from gitops_rollout.reconcile.rules._adopted_pods import select_adopted_pods
-from gitops_rollout.reconcile.rules._deferred_edits import defer_edits
-from gitops_rollout.reconcile.rules._room_guard import guard_room
-from gitops_rollout.reconcile.rules._services import follow_services
+from gitops_rollout.reconcile.rules.adopted_pods import select_adopted_pods
 from gitops_rollout.reconcile.rules.config_warning import note_unversioned_config
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
+from gitops_rollout.reconcile.rules.deferred_edits import defer_edits
 from gitops_rollout.reconcile.rules.dry_run import _retry_controls, hold_refused_step, refuse_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
+from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
+from gitops_rollout.reconcile.rules.service_discovery import follow_services
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems

@@ -16,7 +16,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import workload_objects
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.reconcile.rendered_plan import FileChanges, RenderedPlan
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.controller_profile import is_gate_open
 from gitops_rollout.rollout.phases.timing import waits_for_freezes
 from gitops_rollout.rollout.state.gate import targets_former_stable

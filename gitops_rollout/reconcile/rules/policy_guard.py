@@ -15,13 +15,12 @@ from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.output.render.traffic import ROUTE
-from gitops_rollout.passthrough.attachments._acceptance import (
+from gitops_rollout.passthrough.attachments.acceptance import (
     Unaccepted,
     find_refused,
     find_unaccepted,
     find_unrouted,
 )
-from gitops_rollout.passthrough.attachments._mentions import find_mentions
 from gitops_rollout.passthrough.attachments.findings import (
     Attachments,
     LivePolicies,
@@ -30,6 +29,7 @@ from gitops_rollout.passthrough.attachments.findings import (
     name_policy,
 )
 from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.passthrough.attachments.mentions import find_mentions
 from gitops_rollout.passthrough.attachments.successors import Successor, SuccessorFinder
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED

@@ -21,7 +21,7 @@ from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.output.render.workload import copy_path, revision_path
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.plan import Plan, needs_commit
 from gitops_rollout.rollout.state.inputs import PublishedState
 

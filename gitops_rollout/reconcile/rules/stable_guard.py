@@ -15,14 +15,14 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.cluster.observe.senders import LiveSenders
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough._followed import forecast_under, list_addresses
 from gitops_rollout.passthrough.bypasses import warn_of_bypasses
+from gitops_rollout.passthrough.followed_services import forecast_under, list_addresses
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector
 from gitops_rollout.passthrough.ways_in import WayFinder
-from gitops_rollout.reconcile.rules._generated_hosts import warn_of_generated_hosts
-from gitops_rollout.reconcile.rules._lost_addresses import warn_of_lost_addresses
+from gitops_rollout.reconcile.rules.generated_hosts import warn_of_generated_hosts
 from gitops_rollout.reconcile.rules.growth import find_stalled_objects, growth_record_of
+from gitops_rollout.reconcile.rules.lost_addresses import warn_of_lost_addresses
 from gitops_rollout.reconcile.rules.stranded_senders import (
     build_finder,
     check_senders,

@@ -19,7 +19,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.passthrough import pod_selectors, selectors
-from gitops_rollout.passthrough._edits.finder import key_of_kept
+from gitops_rollout.passthrough.edits.finder import key_of_kept
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector, find_stale, read_own_selectors
 from gitops_rollout.passthrough.ways_in import WayFinder, is_kept_by_user

@@ -13,8 +13,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import Exposure
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import renamed_exposure
-from gitops_rollout.passthrough._followed import describe_keeping, list_addresses
 from gitops_rollout.passthrough.bypasses import serving_part
+from gitops_rollout.passthrough.followed_services import describe_keeping, list_addresses
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED, Stranded, _sender_of
 from gitops_rollout.passthrough.ways_in import Means, WayFinder, WayIn
 from gitops_rollout.reconcile.rules.stranded_senders import predict_pods
@@ -22,7 +22,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
-from gitops_rollout.rollout.traffic._selectors import publishable_selector
+from gitops_rollout.rollout.traffic.adopted_selectors import publishable_selector
 from gitops_rollout.rollout.traffic.own_routes import takes_last_replicas
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.traffic.gateway_api.ownership import BackendName

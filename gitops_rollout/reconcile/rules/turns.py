@@ -8,7 +8,7 @@ cluster with enough GPUs runs all rollouts at once.
 3. A rollout that finds no room even alone moves to the back of the queue.
 
 The result is a CAPACITY hold for each rollout that must give way or stay queued. The planner acts on it.
-`_serving_first` adds the rules for rollouts that stop serving pods, and `_neighbours` the rule for workloads
+`serving_first` adds the rules for rollouts that stop serving pods, and `neighbours` the rule for workloads
 that have lost pods.
 """
 
@@ -22,10 +22,10 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.reconcile.rules._contender import PATIENCE, Contender, GpuDemand, hold_behind
-from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
-from gitops_rollout.reconcile.rules._neighbours import make_room_for_neighbours
-from gitops_rollout.reconcile.rules._serving_first import protect_serving_pods
+from gitops_rollout.reconcile.rules.contender import PATIENCE, Contender, GpuDemand, hold_behind
+from gitops_rollout.reconcile.rules.managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules.neighbours import make_room_for_neighbours
+from gitops_rollout.reconcile.rules.serving_first import protect_serving_pods
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 

@@ -24,10 +24,10 @@ from gitops_rollout.rollout.state.gate import (
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies import _planned_counts, autoscaling
+from gitops_rollout.rollout.strategies import autoscaling, planned_counts
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import _rounds, route_gates, routing
+from gitops_rollout.rollout.traffic import rounds, route_gates, routing
 from gitops_rollout.rollout.transitions import required_facts
 
 
@@ -39,9 +39,9 @@ def next_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
     if state.withdraw is not None:  # the workload is being deleted
         stage = state.withdraw.stage
         return None if stage in ("remove", "release") else build_approval_gate(kind, history, state, stage)
-    state = _rounds.without_diversion(state)
+    state = rounds.without_diversion(state)
     gate = prepend_router_change(kind, history, state, _rollout_gate(kind, history, state))
-    if policy.suspend and not _is_rollback(state) and not _rounds.finishes_round(kind, state, gate):
+    if policy.suspend and not _is_rollback(state) and not rounds.finishes_round(kind, state, gate):
         return None
     return gate
 
@@ -85,7 +85,7 @@ def _end_rollback_gate(kind: Kind, history: History, state: State) -> Gate | Non
 
 def _step_gate(kind: Kind, history: History, state: State) -> Gate | None:
     """Return the strategy's next gate, unless the revision was declined or cannot be given traffic."""
-    if autoscaling.awaits_counts(state) or _planned_counts.awaits_totals(kind, history, state):
+    if autoscaling.awaits_counts(state) or planned_counts.awaits_totals(kind, history, state):
         return None
     bounds = replica_bounds(kind, history, state)
     traffic_impossible = routing.wanted_route(state) and (

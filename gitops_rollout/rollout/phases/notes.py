@@ -11,8 +11,8 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import postponement
-from gitops_rollout.rollout.phases.observation._start_errors import describe_blocked, list_blocked_pods
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched
+from gitops_rollout.rollout.phases.observation.start_errors import describe_blocked, list_blocked_pods
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate, why_steps_collapse

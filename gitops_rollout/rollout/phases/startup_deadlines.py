@@ -4,10 +4,10 @@ from typing import Literal
 
 from gitops_rollout.api.policy.policy import Proof, Timeouts
 from gitops_rollout.kinds.pod_sets import list_pod_sets
-from gitops_rollout.rollout.state._time_limits import is_left_out
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import FORMAT
+from gitops_rollout.rollout.state.time_limits import is_left_out
 
 _PULL_SECONDS = 600
 """For the sync, the image and init containers, which all come before a startup probe begins."""

@@ -25,7 +25,7 @@ from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases import postponement, promotion, unattended
-from gitops_rollout.rollout.phases._soak_demand import find_soak_demand
+from gitops_rollout.rollout.phases.soak_demand import find_soak_demand
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -36,7 +36,7 @@ from gitops_rollout.rollout.state.model import Promotion, State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import _rounds, draining
+from gitops_rollout.rollout.traffic import draining, rounds
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold, takes_last_replicas
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
@@ -86,7 +86,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
         next_block_at = calendar.next_closing(inputs.now)
     deferred = None
-    if gate is not None and _rounds.finishes_round(inputs.kind, builder.state, gate):
+    if gate is not None and rounds.finishes_round(inputs.kind, builder.state, gate):
         deferred = first_hold(holds)
         kinds = _list_holds_within_round(gate)
         holds = [hold for hold in other_holds if advancing and hold.kind in kinds]
@@ -133,7 +133,7 @@ def _find_override(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -
     """Return the promotion that leads to a gate, or that has led to the round which the gate finishes."""
     promoted = builder.approvals.promotion
     is_at_target = promoted is not None and promoted.step == builder.state.published.step
-    if is_at_target and _rounds.finishes_round(inputs.kind, builder.state, gate):
+    if is_at_target and rounds.finishes_round(inputs.kind, builder.state, gate):
         return promoted
     return promotion.covering(inputs.kind, builder, gate)
 
@@ -143,7 +143,7 @@ def may_be_held(kind: Kind, state: State, gate: Gate) -> bool:
 
     Neither do those that finish a round.
     """
-    return _is_forward(kind, state, gate) and not _rounds.finishes_round(kind, state, gate)
+    return _is_forward(kind, state, gate) and not rounds.finishes_round(kind, state, gate)
 
 
 def _is_forward(kind: Kind, state: State, gate: Gate) -> bool:

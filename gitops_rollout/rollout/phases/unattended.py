@@ -21,10 +21,10 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Deletion, Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision._client_changes import CLIENTS_AFFECTED
+from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED
 from gitops_rollout.rollout.phases import promotion
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state._approvals import ApprovalLoss
+from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, UNCONTESTED, Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
@@ -32,8 +32,8 @@ from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, Presence
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import _rounds, draining, model_servers, routing
-from gitops_rollout.rollout.traffic._services import list_collected
+from gitops_rollout.rollout.traffic import draining, model_servers, rounds, routing
+from gitops_rollout.rollout.traffic.selected_revisions import list_collected
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, Transition, classify_gate
 
 SOURCE_UNREADABLE = Hold(HoldKind.SOURCE_UNREADABLE, "the source, which is unreadable now")
@@ -121,7 +121,7 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:
         return UnattendedDecision(objection=objection)
-    may_wait = authorities and not _rounds.finishes_round(inputs.kind, state, gate)
+    may_wait = authorities and not rounds.finishes_round(inputs.kind, state, gate)
     return UnattendedDecision(authorities, _find_unaccepted_input(inputs, builder) if may_wait else None)
 
 
@@ -178,7 +178,7 @@ def _follows_observation(inputs: PlanInput, builder: PlanBuilder, gate: Gate) ->
     return (
         not needs_approval
         or remainder
-        or (_rounds.rounds_step_up(state, gate) and not gate.renumbered)
+        or (rounds.rounds_step_up(state, gate) and not gate.renumbered)
         or (not inputs.uses_pull_requests and gates.is_automatic(inputs.kind, state, gate))
         or gates.is_preapproved(inputs.kind, state, gate)
         or promotion.approves(inputs.kind, builder, gate)

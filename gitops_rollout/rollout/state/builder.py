@@ -10,13 +10,13 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state._approvals import Approvals
-from gitops_rollout.rollout.state._changes import PostponementChanges, PublishedChanges, StateChanges
-from gitops_rollout.rollout.state._room_use import NO_ROOM_USE, RoomUse
-from gitops_rollout.rollout.state._time_limits import TimeLimits
+from gitops_rollout.rollout.state.approvals import Approvals
+from gitops_rollout.rollout.state.changes import PostponementChanges, PublishedChanges, StateChanges
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.model import FORMAT, Approval, Published, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
+from gitops_rollout.rollout.state.time_limits import TimeLimits
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,8 +18,8 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state._approvals import TRAFFIC_SUFFIX as TRAFFIC_SUFFIX  # noqa: PLC0414
-from gitops_rollout.rollout.state._approvals import Approvals
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX as TRAFFIC_SUFFIX  # noqa: PLC0414
+from gitops_rollout.rollout.state.approvals import Approvals
 from gitops_rollout.rollout.state.model import Approval, State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, build_stages
 from gitops_rollout.rollout.state.phase import RolloutPhase

@@ -23,10 +23,10 @@ from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import LegacyRevision
-from gitops_rollout.rollout.state._kept_fields import KeptField
-from gitops_rollout.rollout.state._services import FollowedService
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Finding, Observation
+from gitops_rollout.rollout.state.followed_service import FollowedService
+from gitops_rollout.rollout.state.kept_fields import KeptField
 from gitops_rollout.rollout.state.model import RolloutFile
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.state.stable_answers import StableAnswers

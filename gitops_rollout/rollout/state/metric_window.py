@@ -8,16 +8,16 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.policy._soak import SHORTEST_AUTO_SECONDS
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Proof, Step
+from gitops_rollout.api.policy.soak import SHORTEST_AUTO_SECONDS
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.gate import current_step, everything_approved
+from gitops_rollout.rollout.state.load_record import LoadTest
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase

@@ -18,20 +18,20 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.rollout.state._approvals import Approvals
-from gitops_rollout.rollout.state._kept_fields import KeptField
-from gitops_rollout.rollout.state._load_test import LoadTest
-from gitops_rollout.rollout.state._planned import PlannedCount
-from gitops_rollout.rollout.state._services import SWITCH_WEIGHT, FollowedService
-from gitops_rollout.rollout.state._time_limits import TimeLimits
+from gitops_rollout.rollout.state.approvals import Approvals
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.followed_service import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state.format_version import FORMAT as FORMAT  # noqa: PLC0414  # re-exported
+from gitops_rollout.rollout.state.kept_fields import KeptField
+from gitops_rollout.rollout.state.load_record import LoadTest
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.planned_counts import PlannedCount
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
+from gitops_rollout.rollout.state.time_limits import TimeLimits
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from gitops_rollout.rollout.state._room import Shortage
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.room import Shortage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

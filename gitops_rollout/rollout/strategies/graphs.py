@@ -34,7 +34,7 @@ from gitops_rollout.kinds.rendering.metadata import without_pod_labels
 from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state._services import SERVES_LABEL
+from gitops_rollout.rollout.state.followed_service import SERVES_LABEL
 from gitops_rollout.rollout.state.model import Graph, State
 
 

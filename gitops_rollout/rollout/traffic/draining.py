@@ -19,7 +19,6 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.rollout.state._time_limits import is_left_out
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState, SyncState
@@ -30,14 +29,15 @@ from gitops_rollout.rollout.state.router_state import (
     manages_routers,
     must_unbind_candidate,
 )
+from gitops_rollout.rollout.state.time_limits import is_left_out
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
-from gitops_rollout.rollout.traffic._lost_workers import restore_lost_workers
-from gitops_rollout.rollout.traffic._open_connections import stopped_senders
-from gitops_rollout.rollout.traffic._routes import route_of
-from gitops_rollout.rollout.traffic._services import list_selected
+from gitops_rollout.rollout.traffic.lost_workers import restore_lost_workers
+from gitops_rollout.rollout.traffic.open_connections import stopped_senders
+from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.rollout.traffic.selected_revisions import list_selected
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""

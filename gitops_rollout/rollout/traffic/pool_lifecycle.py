@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
 
 

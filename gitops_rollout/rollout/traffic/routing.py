@@ -20,7 +20,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.revision.diff import changed_keys
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state import _live_groups
+from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (
@@ -31,9 +31,9 @@ from gitops_rollout.rollout.state.router_bindings import (
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import _service_share
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic import service_share
 from gitops_rollout.rollout.traffic.model_servers import adjust_wanted_route
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, pools_overlap
 
 RESTORING_STEP = "(restored)"
@@ -214,7 +214,7 @@ def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) 
     else:
         splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
         limit = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
-        carried = _live_groups.max_weight(state)
+        carried = live_groups.max_weight(state)
         limit = min(limit, carried)
         candidate_runs = carried > 0 and all(split.candidate > 0 for split in splits.values())
     weight = limit if traffic.weight is None else min(traffic.weight, limit)
@@ -280,7 +280,7 @@ def why_traffic_refused(kind: Kind, history: History, state: State) -> str:
     except NoPool as error:
         return str(error)
     if strategy_traits(kind).object_per_revision:
-        return _service_share.why_undividable(kind, state)  # otherwise it has its own replicas and labels
+        return service_share.why_undividable(kind, state)  # otherwise it has its own replicas and labels
     endpoint = kind.endpoint(offered.text, ANY_WORKLOAD.name, gateway.component)
     changed = changed_components(kind, history[state.stable].text, offered.text)
     in_place = strategy_traits(kind).is_in_place
@@ -312,7 +312,7 @@ def _lacks_contract(kind: Kind, state: State, offered: Revision) -> bool:
 
 def _why_single_replica(kind: Kind, history: History, state: State, changed: Collection[str]) -> str:
     """Explain that a component's single replica cannot serve both revisions, or return ""."""
-    if _live_groups.count_groups(state) == 1 and not _live_groups.updated_share(state):
+    if live_groups.count_groups(state) == 1 and not live_groups.updated_share(state):
         return _SINGLE_GROUP
     counts = kind.counts(state.accepted.controls)
     names = limiting_components(kind, history, state, changed)

@@ -14,19 +14,19 @@ from math import floor
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.rollout.state._time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import ACCEPTED, Answer
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
+from gitops_rollout.rollout.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import own_routes, routing
-from gitops_rollout.rollout.traffic._lost_workers import count_undivided_workers
+from gitops_rollout.rollout.traffic.lost_workers import count_undivided_workers
 
 
 def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:

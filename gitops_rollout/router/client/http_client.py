@@ -21,7 +21,7 @@ from gitops_rollout.api.policy.router_settings import RouterSettings
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterResponse
 from gitops_rollout.api.router.status import RouterStatus
 from gitops_rollout.errors import CredentialsRefused
-from gitops_rollout.net._connector import OneShotConnector
+from gitops_rollout.net.connector import OneShotConnector
 from gitops_rollout.net.http import sanitize_server_text
 from gitops_rollout.net.secrets import SecretReader
 

@@ -14,7 +14,7 @@ from markupsafe import Markup
 from gitops_rollout.api.codes import load_explanations
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.text._controls import replace_controls
+from gitops_rollout.api.text.controls import replace_controls
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.render.diff_text import change_lines, component_line

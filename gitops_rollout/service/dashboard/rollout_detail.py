@@ -19,7 +19,7 @@ from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.timeline_chart import build_timeline_chart
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic

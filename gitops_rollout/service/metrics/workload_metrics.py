@@ -12,7 +12,7 @@ from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 WORKLOAD_LABELS = ("pipeline", "namespace", "kind", "workload")
 """The labels that identify a workload in every per-workload metric."""

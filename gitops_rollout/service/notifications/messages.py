@@ -13,7 +13,7 @@ from urllib.parse import quote
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
-from gitops_rollout.api.text._controls import printable_json, single_line
+from gitops_rollout.api.text.controls import printable_json, single_line
 from gitops_rollout.report.reasons import Health, Trait, reasons_with
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from datetime import timedelta
 
-from gitops_rollout.simulate.actors._scalers import MAX_LOAD
+from gitops_rollout.simulate.actors.scalers import MAX_LOAD
 from gitops_rollout.simulate.snapshots import sum_counts
 from gitops_rollout.simulate.world import World
 

@@ -18,11 +18,11 @@ from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.simulate.actors._scalers import Scalers
 from gitops_rollout.simulate.actors.accidents import Accidents
 from gitops_rollout.simulate.actors.mishaps import Mishaps
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
 from gitops_rollout.simulate.actors.review import reason_not_to_merge
+from gitops_rollout.simulate.actors.scalers import Scalers
 from gitops_rollout.simulate.actors.service import SimulatedService
 from gitops_rollout.simulate.actors.surroundings import OutsideSystems
 from gitops_rollout.simulate.actors.users import GateBranch

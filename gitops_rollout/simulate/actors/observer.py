@@ -22,7 +22,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.kinds.autoscalers.targets import SOURCE_SPEC
-from gitops_rollout.kinds.observation._owner_label import OWNER_LABEL
+from gitops_rollout.kinds.observation.owner_label import OWNER_LABEL
 from gitops_rollout.rollout.routers import delivery
 from gitops_rollout.rollout.state.facts import (
     EMPTY_OBSERVATION,

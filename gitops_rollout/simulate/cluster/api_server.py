@@ -6,8 +6,8 @@ from datetime import datetime
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
-from gitops_rollout.revision._objects import is_workload_manifest
-from gitops_rollout.simulate.cluster import _counts
+from gitops_rollout.revision.workload_objects import is_workload_manifest
+from gitops_rollout.simulate.cluster import controller_counts
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest
 
 
@@ -42,7 +42,7 @@ class SimulatedApiServer:
         """Create or update an object; return whether anything changed."""
         before = self.live.get(manifest.key)
         scaled = self.scaled.get(manifest.key, {})
-        kept = _counts.keep_scaled(manifest.value, scaled) if scaled else {}
+        kept = controller_counts.keep_scaled(manifest.value, scaled) if scaled else {}
         if (before is manifest and kept == scaled) or (
             before is not None and self.ignores_older_seq and _is_older(manifest, before)
         ):
@@ -61,11 +61,13 @@ class SimulatedApiServer:
         """Return Dynamo's error if an apply changes the count of a scaling adapter. Record any reset."""
         if before is None or new.kind != GRAPH or not self.guards_counts:
             return ""
-        changed = _counts.find_changed(before.value, new.value, self.scaled.get(new.key, {}))
-        if guarded := changed.keys() & (_counts.list_adapted(before.value) | _counts.list_adapted(new.value)):
+        changed = controller_counts.find_changed(before.value, new.value, self.scaled.get(new.key, {}))
+        if guarded := changed.keys() & (
+            controller_counts.list_adapted(before.value) | controller_counts.list_adapted(new.value)
+        ):
             return f"{min(guarded)}: replicas cannot be modified directly when a scaling adapter is enabled"
-        old_counts = _counts.read_applied(before.value)
-        new_counts = _counts.read_applied(new.value)
+        old_counts = controller_counts.read_applied(before.value)
+        new_counts = controller_counts.read_applied(new.value)
         for name, (old, count) in changed.items():
             if old and new_counts.get(name) in (None, old_counts.get(name)):
                 self.resets += (f"a sync resets {name} of {new.object_name} from {old} to {count}",)
@@ -83,7 +85,7 @@ class SimulatedApiServer:
             return manifest
         key = (manifest, tuple(sorted(scaled.items())))
         if key not in self._stored:
-            self._stored[key] = Manifest(manifest.raw, _counts.with_scaled(manifest.value, scaled))
+            self._stored[key] = Manifest(manifest.raw, controller_counts.with_scaled(manifest.value, scaled))
         return self._stored[key]
 
     def list_stored(self, kind: str) -> list[Manifest]:

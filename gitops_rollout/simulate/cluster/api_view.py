@@ -12,10 +12,10 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.kinds.values import count_pod_gpus
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.simulate.cluster import _counts
-from gitops_rollout.simulate.cluster._nodes import AMPLE_GPUS, choose_node
+from gitops_rollout.simulate.cluster import controller_counts
 from gitops_rollout.simulate.cluster.gateway import ROUTE
 from gitops_rollout.simulate.cluster.manifests import Manifest
+from gitops_rollout.simulate.cluster.nodes import AMPLE_GPUS, choose_node
 from gitops_rollout.simulate.cluster.pod_status import PodStatus
 from gitops_rollout.simulate.cluster.scheduler import GRACE_PERIOD, Scheduler
 from gitops_rollout.simulate.controllers.protocol import Pod, PodMember
@@ -143,14 +143,16 @@ class ApiView:
         """Return the managers of a workload object. A planner's counts have their true owners."""
         state = self.world.snapshot.state
         value = manifest.value
-        has_planner = self.world.has_scalers and bool(_counts.list_planners(value))
+        has_planner = self.world.has_scalers and bool(controller_counts.list_planners(value))
         if not has_planner and (state is None or manifest.object_name not in state.planned):
             return [applier, _AUTOSCALER]
-        applied = _counts.render_owned_fields(value, _counts.read_applied(value), owns_spec=True)
+        applied = controller_counts.render_owned_fields(
+            value, controller_counts.read_applied(value), owns_spec=True
+        )
         scaled = self.world.cluster.scaled.get(manifest.key, {})
         managers: list[Json] = [{**applier, "fieldsV1": {"f:metadata": {}, "f:spec": applied}}]
         if scaled:
-            fields = _counts.render_owned_fields(value, scaled, owns_spec=False)
+            fields = controller_counts.render_owned_fields(value, scaled, owns_spec=False)
             managers.append({"manager": "planner", "fieldsV1": {"f:spec": fields}})
         return managers
 

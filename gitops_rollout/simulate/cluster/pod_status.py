@@ -6,7 +6,7 @@ from datetime import datetime
 
 from gitops_rollout.api.json_values import Json, Object, at, sequence
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.simulate.cluster._nodes import matches_no_node
+from gitops_rollout.simulate.cluster.nodes import matches_no_node
 from gitops_rollout.simulate.controllers.protocol import Pod
 
 _NO_ROOM = (

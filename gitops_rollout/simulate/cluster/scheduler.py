@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.simulate.cluster._nodes import matches_no_node
+from gitops_rollout.simulate.cluster.nodes import matches_no_node
 from gitops_rollout.simulate.controllers.protocol import PodMember, SimulatedController
 
 GRACE_PERIOD = timedelta(seconds=30)

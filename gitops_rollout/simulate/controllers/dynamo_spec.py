@@ -24,8 +24,8 @@ from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import FRON
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
 from gitops_rollout.kinds.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
-from gitops_rollout.kinds.dynamograph.revision._update_limits import read_rolling_limits
 from gitops_rollout.kinds.dynamograph.revision.controls import components_with_scaling_adapter, controls_of
+from gitops_rollout.kinds.dynamograph.revision.update_limits import read_rolling_limits
 from gitops_rollout.kinds.dynamograph.roles import normalize_roles
 from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.record import LABEL_DOMAIN

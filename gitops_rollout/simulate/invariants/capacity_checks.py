@@ -13,7 +13,7 @@ from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.simulate._meter import is_removing_failure
+from gitops_rollout.simulate.capacity_meter import is_removing_failure
 from gitops_rollout.simulate.invariants.catalog import FREES_GPUS, KEEPS_TO_CAPACITY, USES_STABLE
 from gitops_rollout.simulate.invariants.excuses import excuses_of_step
 from gitops_rollout.simulate.invariants.step_checks import format_share

@@ -20,7 +20,7 @@ from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Proof, Step
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.kinds.observation._owner_label import HASH_LABEL, OWNER_LABEL
+from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.external_checks import needs_header
 from gitops_rollout.rollout.state.gate import (
@@ -35,8 +35,8 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
-from gitops_rollout.rollout.traffic._routes import route_of
-from gitops_rollout.simulate.cluster._counts import list_planners, list_scalable, read_applied
+from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.simulate.cluster.controller_counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
 from gitops_rollout.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot

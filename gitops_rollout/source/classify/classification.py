@@ -42,7 +42,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import index_kinds_by_alias
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.semantics._flux_variables import (
+from gitops_rollout.semantics.flux_variables import (
     holds_only_variables,
     list_open_variables,
     refuse_open_variables,

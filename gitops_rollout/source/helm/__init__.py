@@ -6,8 +6,8 @@ through `runner`, once on the chart and again on each variant from `probes`; `ob
 `versions` and `aliases` keep a new chart version from restarting pods. `overlays` warns about what a
 kustomization cannot change, and `capabilities` about objects that a missing API leaves out.
 
-`_origins` renders a HelmRelease or Application. `_remote_charts` provides the charts that are not in Git, and
-`_pull` is the only module with network access.
+`origins` renders a HelmRelease or Application. `remote_charts` provides the charts that are not in Git, and
+`pull` is the only module with network access.
 
 `version_selectors` and `workload_selectors` apply to every source, because it may hold helm's output.
 """

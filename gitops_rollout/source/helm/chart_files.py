@@ -21,7 +21,6 @@ from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
-from gitops_rollout.source.helm._remote_charts import ChartAccess, RemoteCharts
 from gitops_rollout.source.helm.archives import (
     Budget,
     Chart,
@@ -32,6 +31,7 @@ from gitops_rollout.source.helm.archives import (
     unpack_subcharts,
 )
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
+from gitops_rollout.source.helm.remote_charts import ChartAccess, RemoteCharts
 from gitops_rollout.source.symlinks import REGULAR, SYMLINK, OutOfBounds, resolve_symlink
 
 _CHART_FILE = "Chart.yaml"

@@ -15,7 +15,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec, matching
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings._chart_repositories import normalize_chart_url
+from gitops_rollout.api.settings.chart_repositories import normalize_chart_url
 from gitops_rollout.api.validation import validation_problems
 from gitops_rollout.source.items import SourceItem
 

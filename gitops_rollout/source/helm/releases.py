@@ -24,15 +24,14 @@ from gitops_rollout.documents.load import Document, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.cached_parser import CachedParser, ParsedWithContent
 from gitops_rollout.source.classify.classification import classify_document
-from gitops_rollout.source.helm._origins.argocd import read_application
-from gitops_rollout.source.helm._origins.flux import read_helm_release
-from gitops_rollout.source.helm._origins.inputs import append_digest, merge_values, read_values_files
-from gitops_rollout.source.helm._origins.lookup import GROUPS, Lookup
-from gitops_rollout.source.helm._origins.post_rendering import post_render
-from gitops_rollout.source.helm._remote_charts import RemoteCharts
 from gitops_rollout.source.helm.archives import Budget, Chart
 from gitops_rollout.source.helm.chart_files import ChartFiles, read_chart_name
 from gitops_rollout.source.helm.objects import RenderedObject
+from gitops_rollout.source.helm.origins.argocd import read_application
+from gitops_rollout.source.helm.origins.flux import read_helm_release
+from gitops_rollout.source.helm.origins.inputs import append_digest, merge_values, read_values_files
+from gitops_rollout.source.helm.origins.lookup import GROUPS, Lookup
+from gitops_rollout.source.helm.origins.post_rendering import post_render
 from gitops_rollout.source.helm.release import (
     NamedChart,
     NotRendered,
@@ -42,6 +41,7 @@ from gitops_rollout.source.helm.release import (
     list_named_paths,
     read_release,
 )
+from gitops_rollout.source.helm.remote_charts import RemoteCharts
 from gitops_rollout.source.helm.rendering import Rendering
 from gitops_rollout.source.helm.runner import ChartInput, HelmRunner, TimedOut
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem, decode_parsed_files

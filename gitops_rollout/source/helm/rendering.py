@@ -19,7 +19,6 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
-from gitops_rollout.source.helm._origins.variables import require_copied, restore_variables
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import warn_of_missing_apis
@@ -31,6 +30,7 @@ from gitops_rollout.source.helm.objects import (
     find_differences,
     parse_output,
 )
+from gitops_rollout.source.helm.origins.variables import require_copied, restore_variables
 from gitops_rollout.source.helm.release import NotRendered, Release
 from gitops_rollout.source.helm.runner import ChartInput, HelmError, HelmRunner
 from gitops_rollout.source.helm.versions import decouple_from_version

@@ -21,10 +21,10 @@ from gitops_rollout.documents.load import Document, Limits, iter_strings, load
 from gitops_rollout.ports import Entry, Trees
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.items import ItemCategory, SourceItem
-from gitops_rollout.source.kustomize._post_build import has_post_build, list_variable_files, post_build_error
 from gitops_rollout.source.kustomize.inputs import InputFile, InputFinder
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, dump_values
 from gitops_rollout.source.kustomize.parts import Part, split_root
+from gitops_rollout.source.kustomize.post_build import has_post_build, list_variable_files, post_build_error
 from gitops_rollout.source.kustomize.roots import Roots, find_reachable, select_roots
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from gitops_rollout.source.symlinks import REGULAR

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import at, mapping
-from gitops_rollout.api.policy._soak import AUTO
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
 from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
 from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, StepFields
 from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES, Cleanup, Deletion, Policy, Proof, Timeouts
+from gitops_rollout.api.policy.soak import AUTO
 from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few

@@ -20,10 +20,10 @@ from gitops_rollout.rollout.phases.notes import (
     unsupported_affinity_fields,
 )
 from gitops_rollout.rollout.phases.source_spec import image_updates
-from gitops_rollout.source.lint._timeouts import warn_of_dropped_timeouts
 from gitops_rollout.source.lint.capacity import capacity_warnings
 from gitops_rollout.source.lint.checks import LintContext, check_warnings, document_warnings
 from gitops_rollout.source.lint.steps import StepForecast, describe_losses, step_warnings, why_one_step
+from gitops_rollout.source.lint.timeouts import warn_of_dropped_timeouts
 
 
 def unsupported_policy_warnings(policy: Policy, kind: Kind, controls: Object) -> Iterator[Problem]:

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy._soak import format_soak
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Policy, ReplicasFrom, Step
+from gitops_rollout.api.policy.soak import format_soak
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds

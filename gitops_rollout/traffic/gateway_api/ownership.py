@@ -6,8 +6,8 @@ from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
-from gitops_rollout.traffic.gateway_api._serving import find_serving
 from gitops_rollout.traffic.gateway_api.render import is_redirect
+from gitops_rollout.traffic.gateway_api.serving_part import find_serving
 from gitops_rollout.traffic.gateway_api.target_port import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 

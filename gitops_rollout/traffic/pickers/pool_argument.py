@@ -3,7 +3,7 @@
 import re
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.semantics._variables import VARIABLE
+from gitops_rollout.semantics.environment_variables import VARIABLE
 
 _FLAG = r"--?pool(?:-name|Name)"
 _FLAG_AND_VALUE = re.compile(rf"""((?<!\S){_FLAG}(?:=|[\s\\]+)["']?)([^\s"';\\]+)""")

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.impact import Verdict
-from gitops_rollout.kinds._deployment.kind import DEPLOYMENT
+from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
 from gitops_rollout.kinds.rendering.injection import Injection
 from tests.cluster.support.service_route import new_stage
 from tests.reconcile.support.deployments import deployment, dump

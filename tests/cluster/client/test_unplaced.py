@@ -4,9 +4,9 @@ import json
 from contextlib import closing
 
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.cluster.client._unplaced import list_unplaced_pods
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.client.reader import KubernetesCluster
+from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 
 PODS = "/api/v1/namespaces/default/pods"
 

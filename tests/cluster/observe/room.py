@@ -2,8 +2,8 @@
 
 import yaml
 
-from gitops_rollout.cluster.observe._room_forecast import forecast_room
 from gitops_rollout.cluster.observe.read_results import Unreadable
+from gitops_rollout.cluster.observe.room.forecast import forecast_room
 from gitops_rollout.kinds.registry import kind_named
 from tests.traffic.kthena.files import EXAMPLE
 

@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe._failed_pods import FailedPodStore
-from gitops_rollout.cluster.observe._pod_evidence import choose_output, gather_evidence
-from gitops_rollout.cluster.observe.replicas._pod_causes import find_start_error, last_warning
+from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.pod_evidence import choose_output, gather_evidence
+from gitops_rollout.cluster.observe.replicas.pod_causes import find_start_error, last_warning
 from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.cluster.observe.replicas._pod_causes import find_start_error
+from gitops_rollout.cluster.observe.replicas.pod_causes import find_start_error
 from gitops_rollout.cluster.observe.replicas.pod_health import PodEvidence, has_failed, summarize_pods
 from tests.node import recording
 from tests.node.faults import FAULTS, mentions

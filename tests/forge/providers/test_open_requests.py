@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
-from gitops_rollout.forge.providers._open_requests import OpenRequests
+from gitops_rollout.forge.providers.open_requests import OpenRequests
 
 
 def request(number, state=PullRequestState.OPEN):

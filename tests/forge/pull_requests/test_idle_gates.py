@@ -123,7 +123,7 @@ def test_gates_that_wait_for_a_check_are_polled_in_turns(ground, tmp_path):
 
 
 def test_every_gate_gets_its_turn_in_a_job_that_keeps_no_cache(ground, tmp_path, monkeypatch):
-    monkeypatch.setattr("gitops_rollout.forge._idle_gates._POLLED_CHANGED", 2)
+    monkeypatch.setattr("gitops_rollout.forge.idle_gates._POLLED_CHANGED", 2)
     team = open_gates(ground, tmp_path, 14, evaluated=0)
     unpolled = {request.commit for request in team.requests()}
     for _ in range(40):  # each run takes two of the four older gates, by chance

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gitops_rollout.gates.text._changed_settings import describe_changed_field, describe_changed_setting
+from gitops_rollout.gates.text.changed_settings import describe_changed_field, describe_changed_setting
 from gitops_rollout.report.workload_view import view_of
 from tests import gitrepo
 from tests.reconcile.support.specs import policy, serving

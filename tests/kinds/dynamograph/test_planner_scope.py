@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.kinds.dynamograph._planner import planned_components, planned_minimums
+from gitops_rollout.kinds.dynamograph.planner import planned_components, planned_minimums
 from gitops_rollout.kinds.dynamograph.revision.controls import controls_of
 from tests.simulate.support.planners import planned_graph
 

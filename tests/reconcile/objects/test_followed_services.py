@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
-from gitops_rollout.reconcile.objects import _services
+from gitops_rollout.reconcile.objects import service_publishing
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.reconcile.support.services import (
@@ -81,7 +81,7 @@ def test_edit_in_mid_rollout_is_published_with_the_narrow_selector(world):
 
 
 def test_skipped_workload_keeps_its_selector_without_a_read_of_its_state(renamed, monkeypatch):
-    monkeypatch.setattr(_services, "read_intact_state", None)
+    monkeypatch.setattr(service_publishing, "read_intact_state", None)
     renamed.settle()
     renamed.commit({"specs/notes.yaml": "# nothing\n"})
     assert not renamed.poll().workloads

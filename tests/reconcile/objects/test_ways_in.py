@@ -297,7 +297,9 @@ def test_model_serving_rolls_out_once_its_candidate_has_a_service(world):
 @pytest.mark.parametrize("is_lost", [True, False], ids=["deleted by an earlier release", "kept"])
 def test_a_route_is_not_handed_back_while_it_names_a_deleted_service(observed, monkeypatch, is_lost):
     if is_lost:
-        monkeypatch.setattr("gitops_rollout.reconcile.rules._services._ServiceFinder.find", lambda _: ())
+        monkeypatch.setattr(
+            "gitops_rollout.reconcile.rules.service_discovery._ServiceFinder.find", lambda _: ()
+        )
 
     def routes():
         return [

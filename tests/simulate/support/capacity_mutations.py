@@ -2,7 +2,7 @@
 
 from gitops_rollout.rollout.phases.observation import checks, health
 from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge
-from gitops_rollout.rollout.traffic import _rounds, stepwise_return
+from gitops_rollout.rollout.traffic import rounds, stepwise_return
 from gitops_rollout.simulate.faults import Faults
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
@@ -41,7 +41,7 @@ def _run_into_closed_window(_policy):
 
 CAPACITY_MUTATIONS = {
     "a closed window holds a round that has begun": Mutation(
-        _rounds,
+        rounds,
         "finishes_round",
         lambda _real: lambda _kind, _state, _gate: False,
         SENTENCES["capacity-is-kept"],

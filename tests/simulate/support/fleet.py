@@ -8,14 +8,14 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.reconcile.concurrency import _as_contender
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.rules import turns
-from gitops_rollout.reconcile.rules._managed_pods import ManagedPods
+from gitops_rollout.reconcile.rules.managed_pods import ManagedPods
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.invariants._shortfall import judge_shortfall
 from gitops_rollout.simulate.invariants.capacity_checks import judge_wait
 from gitops_rollout.simulate.invariants.liveness import Liveness
+from gitops_rollout.simulate.invariants.shortfall import judge_shortfall
 from gitops_rollout.simulate.repository import MAIN
 from gitops_rollout.simulate.run import prepare_simulation
 from tests.simulate.support.full_cluster import LOAD_TIME

@@ -12,7 +12,7 @@ from gitops_rollout.rollout.phases import timing
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.router_bindings import Binding
 from gitops_rollout.rollout.strategies.parallel import sizing
-from gitops_rollout.rollout.traffic import _services, routing
+from gitops_rollout.rollout.traffic import routing, selected_revisions
 from gitops_rollout.rollout.transitions import Transition
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
@@ -172,7 +172,7 @@ OUTPUT_MUTATIONS = {
         "pools-do-not-overlap",
     ),
     "a Service selects the candidate from its start": _mutation(
-        (_services, "_choose_selector"),
+        (selected_revisions, "_choose_selector"),
         lambda _real: lambda state, service: service.both or service.selectors[state.stable],
         "routed",
         "service-selects-approved",

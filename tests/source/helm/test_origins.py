@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import SourceSettings
-from gitops_rollout.source.helm._remote_charts import ChartAccess
+from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests.programs import program
 from tests.source.helm.charts import SERVING, chart, config_map, helm_reader, objects, render

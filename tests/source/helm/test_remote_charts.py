@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import ChartRepository
-from gitops_rollout.source.helm._remote_charts import ChartAccess
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart
+from gitops_rollout.source.helm.remote_charts import ChartAccess
 from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.programs import program

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.cluster.observe._room_forecast import forecast_room
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.observe.room.forecast import forecast_room
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.pipeline.connections import open_cluster
 from tests.servers.api_server import wait_until

@@ -8,17 +8,17 @@ from math import ceil
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.cluster.observe._reading import or_empty
-from gitops_rollout.cluster.observe._room._causes import Cause, CauseFinder
+from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
 from gitops_rollout.cluster.observe.replicas.quotas import predicted_refusal, reported_refusal
+from gitops_rollout.cluster.observe.room.causes import Cause, CauseFinder
 from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.rollout.state._room import Shortage
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import CapacityWait, Observation, PodState
+from gitops_rollout.rollout.state.room import Shortage
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 

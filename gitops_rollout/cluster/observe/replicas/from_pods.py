@@ -23,7 +23,7 @@ from gitops_rollout.kinds.observation.observer import PodMembership
 from gitops_rollout.kinds.protocol import ROUTER, Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.state._services import SERVES_LABEL
+from gitops_rollout.rollout.state.followed_service import SERVES_LABEL
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies import graphs

@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.state.facts import Numbering
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 

@@ -5,13 +5,13 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.cluster.observe._reading import event_time
-from gitops_rollout.cluster.observe.replicas import _pod_causes as causes
-from gitops_rollout.cluster.observe.replicas._disruptions import find_disruption_time, list_nodes
-from gitops_rollout.cluster.observe.replicas._pod_causes import container_statuses
+from gitops_rollout.cluster.observe.optional_reads import event_time
+from gitops_rollout.cluster.observe.replicas import pod_causes as causes
+from gitops_rollout.cluster.observe.replicas.disruptions import find_disruption_time, list_nodes
 from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
+from gitops_rollout.cluster.observe.replicas.pod_causes import container_statuses
 from gitops_rollout.kinds.modelserving.observation.in_place_state import expected_restarts
 from gitops_rollout.kinds.values import count_pod_gpus, read_count
 from gitops_rollout.rollout.state.facts import (

@@ -14,10 +14,10 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.revision._objects import is_workload_manifest
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import read_legacy_revision
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.model import State

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES, GatewayProfile, profile_name_of
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
-from gitops_rollout.cluster.observe._reading import or_empty
+from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
 from gitops_rollout.cluster.observe.traffic.route_acceptance import NamespacedName, ParentRef

@@ -6,7 +6,6 @@ count minus the gate's partition.
 """
 
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.gates.text._next_merge import needs_merge
 from gitops_rollout.gates.text.context import (
     STEP_HEADING,
     DetailHeading,
@@ -14,6 +13,7 @@ from gitops_rollout.gates.text.context import (
     confirmation_lines,
     describe_acceptance,
 )
+from gitops_rollout.gates.text.next_merge import needs_merge
 from gitops_rollout.gates.text.pod_impact import stable_replicas_making_room
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.render.diff_text import component_display_name

@@ -8,7 +8,7 @@ revision, because a revision may rename or drop a model.
 import re
 from collections.abc import Sequence
 
-from gitops_rollout.kinds.dynamograph._command_line import command_line, literal_variables
+from gitops_rollout.kinds.dynamograph.command_line import command_line, literal_variables
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.rendering.parallel import dynamo_namespace
 from gitops_rollout.kinds.observation.observer import ExpectedModels

@@ -9,8 +9,8 @@ from collections.abc import Collection
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.kinds.dynamograph._planner import planned_components
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
+from gitops_rollout.kinds.dynamograph.planner import planned_components
 from gitops_rollout.kinds.dynamograph.revision.controls import (
     component_replicas,
     components_with_scaling_adapter,

@@ -17,9 +17,9 @@ from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     roles_of,
 )
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
-from gitops_rollout.kinds.observation._ports import list_running_containers
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.pod_labels import ANY_VALUE, Exposure, PodLabels
+from gitops_rollout.kinds.observation.ports import list_running_containers
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.semantics.memoize import memoize_by_value
 

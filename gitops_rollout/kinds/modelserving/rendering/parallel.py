@@ -10,11 +10,11 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.kinds._single_count import SingleCountObjects
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.modelserving.rendering.limits import fit_limits
 from gitops_rollout.kinds.modelserving.revision.controls import group_count, is_autoscaled, rolls_by_role
 from gitops_rollout.kinds.protocol import ParallelObjects
+from gitops_rollout.kinds.single_count import SingleCountObjects
 from gitops_rollout.kinds.validation.names import revision_object_name
 from gitops_rollout.kinds.values import without
 

@@ -23,8 +23,8 @@ from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
-from gitops_rollout.reconcile.rules.recovery._services import with_live_services
 from gitops_rollout.reconcile.rules.recovery.revisions import RevisionMatcher, read_live_copy, recover_history
+from gitops_rollout.reconcile.rules.recovery.service_records import with_live_services
 from gitops_rollout.reconcile.rules.recovery.traffic import recover_traffic
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import LABEL_DOMAIN
@@ -36,8 +36,8 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput
 from gitops_rollout.rollout.state.model import Accepted, Graph, Identity, Since, State
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.strategies._planned_sizes import update_planned_counts
 from gitops_rollout.rollout.strategies.graphs import restart_request
+from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.route_edits import keep_generated_names
 from gitops_rollout.semantics.canonical import forms_equal

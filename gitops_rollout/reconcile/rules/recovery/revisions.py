@@ -23,7 +23,7 @@ from gitops_rollout.revision.history import REVISION_LABEL, History
 from gitops_rollout.revision.identity import revision_digest, revision_id
 from gitops_rollout.revision.record import Revision, read_copy, read_live_revision
 from gitops_rollout.rollout.phases.adoption import is_spelled_as
-from gitops_rollout.rollout.state._services import SERVES_LABEL
+from gitops_rollout.rollout.state.followed_service import SERVES_LABEL
 from gitops_rollout.rollout.state.model import Graph
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.semantics.canonical import forms_equal

@@ -11,10 +11,10 @@ from gitops_rollout.cluster.observe.fields.drift import differences, is_equivale
 from gitops_rollout.cluster.observe.own_objects import OwnObjects
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.errors import Refused
-from gitops_rollout.kinds.observation._owner_label import HASH_LABEL
+from gitops_rollout.kinds.observation.owner_label import HASH_LABEL
 from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection
 from gitops_rollout.kinds.values import without
-from gitops_rollout.reconcile.rules.recovery._services import is_address
+from gitops_rollout.reconcile.rules.recovery.service_records import is_address
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.revision.identity import data_digest
 from gitops_rollout.revision.record import LABEL_DOMAIN
@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic._selectors import publishable_selector
+from gitops_rollout.rollout.traffic.adopted_selectors import publishable_selector
 from gitops_rollout.rollout.traffic.route_edits import with_rule_numbers
 from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.traffic.gateway_api.render import IDLE_PATH, rule_name_suffix

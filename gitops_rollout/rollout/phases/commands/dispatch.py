@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import blocking_checks
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput
 from gitops_rollout.rollout.state.model import Rejected
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
 def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

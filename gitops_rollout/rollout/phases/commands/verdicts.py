@@ -15,7 +15,6 @@ from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.observation import checks
-from gitops_rollout.rollout.state._load_test import LoadTest
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict, single_line
 from gitops_rollout.rollout.state.external_checks import (
@@ -28,6 +27,7 @@ from gitops_rollout.rollout.state.external_checks import (
 )
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, PlanInput, PublishedPlanInput
+from gitops_rollout.rollout.state.load_record import LoadTest
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 from gitops_rollout.rollout.state.timestamps import format_timestamp

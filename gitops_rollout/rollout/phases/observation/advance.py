@@ -17,13 +17,11 @@ from datetime import timedelta
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, timing
-from gitops_rollout.rollout.phases._soak_demand import find_soak_demand
-from gitops_rollout.rollout.phases._waking import starts_no_pods
 from gitops_rollout.rollout.phases.observation import (
-    _idle_replicas,
     autoscaler,
     checks,
     health,
+    idle_replicas,
     router_updates,
     soak,
     stuck_rollback,
@@ -32,7 +30,9 @@ from gitops_rollout.rollout.phases.observation import (
 )
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.phases.soak_demand import find_soak_demand
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
+from gitops_rollout.rollout.phases.waking import starts_no_pods
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -45,7 +45,7 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import _rounds, draining, pool_lifecycle, routing, stable_capacity
+from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing, stable_capacity
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 
 _SUCCESSOR_DELAY = timedelta(minutes=2)
@@ -71,7 +71,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
             # No commit sets this count, so it also holds in the pass that applies a merge.
             gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
             builder = autoscaler.follow_group_count(inputs, builder, gate) or builder
-        return _idle_replicas.end_stalled_replacement(inputs, builder) or builder
+        return idle_replicas.end_stalled_replacement(inputs, builder) or builder
     changed = (builder.state, builder.history) != (published.file.state, published.history)
     # The observation describes the commit that was read, and this pass is about to replace that commit.
     if not published.is_untouched or changed:
@@ -91,10 +91,10 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
-        or _idle_replicas.reuse_last_replicas(inputs, builder, gate)
-        or _idle_replicas.divert_from_dead_stable(inputs, builder)
-        or _idle_replicas.end_stalled_round(inputs, builder)
-        or _idle_replicas.end_stalled_replacement(inputs, builder)
+        or idle_replicas.reuse_last_replicas(inputs, builder, gate)
+        or idle_replicas.divert_from_dead_stable(inputs, builder)
+        or idle_replicas.end_stalled_round(inputs, builder)
+        or idle_replicas.end_stalled_replacement(inputs, builder)
         or waiting_for_room.postpone_if_harmful(inputs, builder)
         or router_updates.reissue_if_overtaken(inputs, builder)
         or _end_quiet_step(inputs, builder, gate)
@@ -227,7 +227,7 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
 def missing_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> tuple[Fact, ...]:
     """Return the facts and the external verdicts that a gate still waits for."""
     unproven = _unproven_facts(inputs, builder, gate)
-    if gate is not None and _rounds.begins_last_round(inputs.kind, builder.state, gate):
+    if gate is not None and rounds.begins_last_round(inputs.kind, builder.state, gate):
         gate = replace(gate, step=gates.DRAINED, stable_replicas={})  # it needs the verdicts of that stop
     return (*unproven, *checks.missing_verdicts(builder, gate))
 

@@ -16,7 +16,7 @@ from gitops_rollout.kinds.autoscalers.targets import scale_target_name
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.state import _live_groups
+from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.autoscaling import Autoscaling, Demand, LiveScale
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType, Observation
@@ -63,21 +63,21 @@ def follow_group_count(inputs: PlanInput, builder: PlanBuilder, gate: Gate | Non
     A commit rebuilds the open gate, so a count that would only allow more traffic waits for a traffic gate.
     """
     recorded_groups = builder.state.published.groups
-    live_groups = _count_live_groups(inputs.observation)
-    if not recorded_groups or not live_groups or builder.state.offered is None:
+    counted_groups = _count_live_groups(inputs.observation)
+    if not recorded_groups or not counted_groups or builder.state.offered is None:
         return None
-    recounted = builder.with_published(groups=live_groups)
+    recounted = builder.with_published(groups=counted_groups)
     lowered = _lower_excess_traffic(recounted)
     if lowered is not None:
         return lowered
 
-    old_share = _live_groups.updated_share(builder.state)
-    new_share = _live_groups.updated_share(recounted.state)
+    old_share = live_groups.updated_share(builder.state)
+    new_share = live_groups.updated_share(recounted.state)
     if not old_share or not new_share:
         # A step that updates no group is widened to one, and that needs the exact count.
-        is_needed = live_groups != recorded_groups
+        is_needed = counted_groups != recorded_groups
     else:
-        is_first_count = recorded_groups == _live_groups.UNCOUNTED
+        is_first_count = recorded_groups == live_groups.UNCOUNTED
         is_traffic_gate = gate is not None and gate.weight is not None
         is_needed = old_share != new_share and (is_first_count or is_traffic_gate)
     return recounted if is_needed else None
@@ -95,7 +95,7 @@ def _lower_excess_traffic(builder: PlanBuilder) -> PlanBuilder | None:
     published = builder.state.published
     if not builder.rolling_out or published.diverted:
         return None
-    max_weight = _live_groups.max_weight(builder.state)
+    max_weight = live_groups.max_weight(builder.state)
     if max_weight == 0 and (published.traffic_percent > 0 or published.header):
         # Without a group, it cannot answer the requests with the canary header either.
         builder = builder.with_published(header=None, weight=None)

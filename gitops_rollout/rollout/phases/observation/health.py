@@ -13,7 +13,7 @@ Its `Health` record holds:
 - `interruptions`: the times at which it lost a ready pod.
 - `watched`: the pods that are followed through their replacements (see `replacements.py`).
 - `nodes` and `disruptedAt`: the evidence for telling that the cluster took a pod away.
-- `blockedSince`: since when a pod cannot start (see `_start_errors.py`).
+- `blockedSince`: since when a pod cannot start (see `start_errors.py`).
 
 An interruption is the loss of a ready pod after all replicas have served. Scaling is none, and neither is a
 drained or lost node or a preemption, after which the new pod has a whole deadline to start.
@@ -32,16 +32,16 @@ from datetime import timedelta
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, ReplicasFrom
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.rollout.phases.observation import _start_errors
+from gitops_rollout.rollout.phases.observation import start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
-from gitops_rollout.rollout.state._time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType, SyncState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Crash, Health, Rejected
+from gitops_rollout.rollout.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
-from gitops_rollout.rollout.traffic._rounds import has_given_up_capacity
+from gitops_rollout.rollout.traffic.rounds import has_given_up_capacity
 
 RECENT = timedelta(hours=1)
 """The period in which restarts and interruptions count against the policy's `failureThreshold`."""
@@ -80,7 +80,7 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         health = _record_wait(inputs, builder, _watch_pods(inputs, health))
     if health.notServingSince is None:
         health = replace(health, unobservedSince=None, waitingSince=None)
-    health = _start_errors.record_start_errors(inputs, builder.state, health)
+    health = start_errors.record_start_errors(inputs, builder.state, health)
     if health == before:
         return builder
     if (pods := inputs.observation.pods) is not None and serving is not Answer.UNKNOWN:
@@ -242,7 +242,7 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
         _describe_crash_loop(inputs, builder)
         or _describe_replacements(inputs, builder, health)
         or _describe_repeated_exit(inputs, builder, health)
-        or _start_errors.describe_lasting_error(inputs, builder.state, health)
+        or start_errors.describe_lasting_error(inputs, builder.state, health)
         or _describe_flapping(inputs, builder, health)
         or _describe_outage(inputs, builder, health)
     )
@@ -290,8 +290,8 @@ def _describe_missed_deadline(inputs: PlanInput, builder: PlanBuilder, health: H
 
 def _describe_delay(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
     """Return the end of a sentence that says why the candidate does not serve."""
-    if blocked := _start_errors.list_blocked_pods(builder.state, inputs.observation, inputs.now):
-        return f": {_start_errors.describe_blocked(blocked[0])}"
+    if blocked := start_errors.list_blocked_pods(builder.state, inputs.observation, inputs.now):
+        return f": {start_errors.describe_blocked(blocked[0])}"
     finding = inputs.observation.findings.get(_serving_fact(builder))
     details = [finding.description if finding else "", *map(describe_watched, health.watched)]
     detail = f": {'; '.join(filter(None, details))}" if any(details) else ""

@@ -17,7 +17,7 @@ from dataclasses import replace
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import timing
-from gitops_rollout.rollout.phases._soak_demand import find_soak_demand, has_failing_check, list_check_facts
+from gitops_rollout.rollout.phases.soak_demand import find_soak_demand, has_failing_check, list_check_facts
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact
 from gitops_rollout.rollout.state.gate import Gate, current_step

@@ -17,17 +17,17 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state._room import MAX_SCHEDULER_MESSAGE, Shortage
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import external_checks
 from gitops_rollout.rollout.state.facts import CapacityWait
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.room import MAX_SCHEDULER_MESSAGE, Shortage
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import _rounds, step_back
+from gitops_rollout.rollout.traffic import rounds, step_back
 
 _MAX_RETRY_DELAY = timedelta(days=7)
 _PLACEMENT_FIELDS = ("nodeSelector", "affinity", "tolerations", "priorityClassName", "resourceClaims")
@@ -50,7 +50,7 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
         return None
     waited = inputs.now - parse_timestamp(state.waiting_since) if state.waiting_since else timedelta()
     is_down = _is_down(inputs, builder)
-    costs_nothing = is_down or (turn is not None and _rounds.is_controller_surging(inputs, builder))
+    costs_nothing = is_down or (turn is not None and rounds.is_controller_surging(inputs, builder))
     if not inputs.kind.splits and not costs_nothing and _has_ready_candidate(inputs, builder):
         return None  # the controller would delete those pods at once, before stable's have loaded
     is_long = waited >= _patience(builder, wait, is_down=is_down)

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
-from gitops_rollout.revision._objects import is_workload_manifest
+from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState

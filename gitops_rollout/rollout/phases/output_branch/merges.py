@@ -16,8 +16,8 @@ from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.state import _live_groups, rollout_file
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state import live_groups, rollout_file
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput, PublishedState
@@ -27,9 +27,9 @@ from gitops_rollout.rollout.state.router_state import is_router_change, manages_
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import _rounds, draining, pool_lifecycle, routing
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 _LATE_HOLDS = (
     HoldKind.FREEZE,
@@ -151,8 +151,8 @@ def classify_merge(
 def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approval: Approval) -> PlanBuilder:
     """Record an approval and apply its gate to the state."""
     is_diverted = bool(builder.state.published.diverted)
-    room = _rounds.find_room_use(inputs.kind, builder.history, builder.state, gate)
-    builder = replace(builder, state=_rounds.without_diversion(builder.state), approved=approval, room=room)
+    room = rounds.find_room_use(inputs.kind, builder.history, builder.state, gate)
+    builder = replace(builder, state=rounds.without_diversion(builder.state), approved=approval, room=room)
     # `unprotected` deletes whatever has lost its prune protection: the workload during a deletion, and
     # otherwise the route.
     deletes_route = gate.step == gates.UNPROTECTED and builder.state.withdraw is None
@@ -173,7 +173,7 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     else:
         builder = _apply_step_gate(inputs, _resume(builder), gate)
     if is_diverted and builder.rolling_out:
-        builder = replace(builder, state=_rounds.with_diversion(builder.state))
+        builder = replace(builder, state=rounds.with_diversion(builder.state))
     return builder
 
 
@@ -235,7 +235,7 @@ def _apply_workload_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Ga
 
 def _apply_traffic_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
     """Publish the approved header and weight, and start the step's soak."""
-    weight = _rounds.weight_to_publish(inputs.kind, builder.state, gate)
+    weight = rounds.weight_to_publish(inputs.kind, builder.state, gate)
     builder = builder.with_state(since=replace(builder.state.since, proven=format_timestamp(inputs.now)))
     return builder.with_published(header=gate.header or None, weight=weight or None, step=gate.base_step)
 
@@ -252,7 +252,7 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     since = replace(builder.state.since, proven=format_timestamp(inputs.now))
     builder = builder.with_state(candidate=state.offered, since=since)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
-    builder = builder.with_published(groups=_live_groups.assume_groups(inputs.kind, state))
+    builder = builder.with_published(groups=live_groups.assume_groups(inputs.kind, state))
     weight = strategy.weight_during(inputs.kind, builder.history, state, gate)
     if weight > (state.published.weight or 0):
         return builder.with_published(weight=weight, step=gate.step)

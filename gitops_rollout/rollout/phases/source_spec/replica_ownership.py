@@ -22,10 +22,10 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state._planned import PlannedCount
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.planned_counts import PlannedCount
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 

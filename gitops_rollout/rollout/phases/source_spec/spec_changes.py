@@ -16,12 +16,12 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.revision._client_changes import predict_client_changes
+from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
-from gitops_rollout.rollout.phases import _fix_forward
+from gitops_rollout.rollout.phases import fix_forward
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
@@ -272,10 +272,10 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
 
 def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> PlanBuilder:
     """Offer a new revision, unless the candidate must finish or leave first. `state` has its rejection."""
-    may_replace = not state.is_declined and _fix_forward.may_replace_load(inputs, builder)
+    may_replace = not state.is_declined and fix_forward.may_replace_load(inputs, builder)
     if may_replace and not _has_to_wait(builder, state, wanted):
         offering = _offer_from_source(inputs, builder, wanted)
-        if _fix_forward.can_take_place(inputs, offering):
+        if fix_forward.can_take_place(inputs, offering):
             return offering
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
         return builder.note("WAITING_FOR_ROLLOUT", why)
@@ -292,7 +292,7 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
 
 def resume_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Go on with a candidate that has loaded before its successor was approved."""
-    if builder.state.is_replacing_load and not _fix_forward.may_replace_load(inputs, builder):
+    if builder.state.is_replacing_load and not fix_forward.may_replace_load(inputs, builder):
         return _offer_candidate_again(inputs, builder)
     return builder
 

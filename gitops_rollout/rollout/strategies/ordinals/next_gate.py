@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state import _live_groups
+from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,
     Gate,
@@ -78,7 +78,7 @@ class OrdinalGates:
     def _round_up_gate(self) -> Gate | None:
         """Return the gate that gives one group to a step whose percentage updates none."""
         step = current_step(self.kind, self.state)
-        partition = self.bounds.clamp(_live_groups.partition_for_one_group(self.state))
+        partition = self.bounds.clamp(live_groups.partition_for_one_group(self.state))
         if step is None or not is_lower(partition, self.state.partition or {}):
             return None
         return build_step_gate(self.history, self.state, step, partition, self.bounds)
@@ -126,7 +126,7 @@ class OrdinalGates:
         bounds, current = self.bounds, self.state.partition or self.bounds.initial_partition()
         stages = remaining_stages(self.kind, self.state, bounds.counts, with_current=self.partition_is_count)
         reached = current
-        if _live_groups.rounds_up(self.state):  # a step that was rounded up does not replace the next
+        if live_groups.rounds_up(self.state):  # a step that was rounded up does not replace the next
             written = step_partitions(self.kind, self.state, bounds)
             reached = written.get(self.state.published.step or "", current)
         for stage in stages:

@@ -22,9 +22,9 @@ from gitops_rollout.api.policy.strategy import Contract
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
-from gitops_rollout.kinds._worker_counts import stopped_workers
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import deletion_labels
+from gitops_rollout.kinds.worker_counts import stopped_workers
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput

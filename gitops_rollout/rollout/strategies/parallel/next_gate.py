@@ -29,7 +29,7 @@ from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
-from gitops_rollout.rollout.traffic._routes import route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
 def next_parallel_gate(kind: Kind, history: History, state: State, bounds: ReplicaBounds) -> Gate | None:

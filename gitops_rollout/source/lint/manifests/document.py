@@ -4,13 +4,13 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.source._servers import warn_of_ungated
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.lint.manifests.own_annotations import check_own_annotations
 from gitops_rollout.source.lint.manifests.placeholders import blame_placeholders, find_placeholders
 from gitops_rollout.source.lint.manifests.sync_annotations import check_sync_annotations
 from gitops_rollout.source.lint.manifests.sync_objects import check_sync_object
 from gitops_rollout.source.lint.manifests.unmanaged import check_unmanaged
+from gitops_rollout.source.model_servers import warn_of_ungated
 from gitops_rollout.source.parsed_source import ObjectKey
 
 

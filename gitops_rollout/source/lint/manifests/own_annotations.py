@@ -10,9 +10,9 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
-from gitops_rollout.source._servers import UNGATED_ANNOTATION
 from gitops_rollout.source.classify.misspelt_kinds import is_similar
 from gitops_rollout.source.counterparts import COUNTERPART_ANNOTATION
+from gitops_rollout.source.model_servers import UNGATED_ANNOTATION
 
 _WORKLOAD = "workload"
 _MOVED_FROM = f"{GROUP}/moved-from"

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.observe.replicas._disruptions import add_lost_nodes
+from gitops_rollout.cluster.observe.replicas.disruptions import add_lost_nodes
 from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
 from gitops_rollout.rollout.state.facts import Answer, CapacityWait, Fact, FactType, Observation
 from gitops_rollout.rollout.state.timestamps import format_timestamp

@@ -1,0 +1,228 @@
+"""Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
+
+import posixpath
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from itertools import chain
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import ChartRepository, Pipeline
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.load import Limits
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.onboarding.policies import read_as_workloads
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.remote_charts import ChartUse, list_charts
+from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
+from gitops_rollout.onboarding.synced.builds import Builder, Built
+from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source.helm.archives import Chart
+from gitops_rollout.source.helm.capabilities import _list_mentioned_apis
+from gitops_rollout.source.helm.chart_files import parse_chart_files
+from gitops_rollout.source.helm.release import NotRendered, resolve_path
+from gitops_rollout.source.helm.runner import ChartInput
+from gitops_rollout.source.model_servers import list_servers, mentions_engine
+
+_COMMON_APIS = {
+    "gateway.networking.k8s.io/v1": ("HTTPRoute", "GRPCRoute"),
+    "monitoring.coreos.com/v1": ("ServiceMonitor", "PodMonitor", "PrometheusRule"),
+}
+"""Charts often test for these. Any other API that matters gets the warning HELM_API_MISSING."""
+
+
+class NotReleased(Exception):
+    """A release yields no workload that can be rolled out."""
+
+
+class NeedsFetching(NotReleased):
+    pass
+
+
+def serves_model(target: Target, release: Object) -> bool:
+    """Return whether the chart or the values of a HelmRelease, or of the target itself, name a server."""
+    builder = target.builder
+    if release["kind"] == "Application":
+        chart = "" if "chart" in target.source else target.folder
+        names = [text(target.source.get("chart") or ("" if chart else target.source.get("repoURL")))]
+        values = [target.source.get("helm")]
+        values += [f"image: {at(entry, 'value')}" for entry in sequence(at(values[0], "parameters"))]
+        for file in map(text, sequence(at(values[0], "valueFiles"))):
+            path = resolve_path(chart, "/" + file.partition("/")[2] if file.startswith("$") else file)
+            values.append(_load(builder, path or ""))
+    else:
+        chart = find_local_chart(release)
+        beside = [built.value for built in target.objects]
+        source = text(at(release, "spec", "chartRef", "name"))
+        elsewhere = (built.value for built in builder.search("(?m)^kind: OCIRepository", source))
+        names = [remote.name for remote in list_charts(release, chain(beside, elsewhere))]
+        named = [at(entry, "name") for entry in sequence(at(release, "spec", "valuesFrom"))]
+        values = [
+            at(release, "spec", "values"),
+            *(value.get("data") for value in beside if key_of(value).name in named),
+        ]
+    has_server = any(ChartUse(name.rpartition("/")[2], values).serves_model for name in (*names, ""))
+    return has_server or (chart in builder.charts and chart_serves_model(builder, chart))
+
+
+def find_local_chart(release: Object) -> str:
+    chart = at(release, "spec", "chart", "spec")
+    is_local = at(chart, "sourceRef", "kind") == "GitRepository"
+    return (resolve_path("", text(at(chart, "chart"))) or "") if is_local else ""
+
+
+def find_chart_source(graph: SyncGraph, target: Target, release: Object) -> Built | None:
+    """Return a HelmRelease's Flux source. It has no file if it is built with the HelmRelease."""
+    reference = at(release, "spec", "chartRef") or at(release, "spec", "chart", "spec", "sourceRef")
+    if not reference:
+        return None
+    for _, value in target.objects:
+        if (value.get("kind"), key_of(value).name) == (at(reference, "kind"), at(reference, "name")):
+            return Built("", value)
+    return graph.find_manifest(target, reference)
+
+
+def is_verified(origin: Built, source: Built | None) -> bool:
+    """Return whether Flux checks the signature of a release's chart."""
+    is_signed = source and source.value["kind"] == "OCIRepository" and at(source.value, "spec", "verify")
+    return bool(is_signed or at(origin.value, "spec", "chart", "spec", "verify"))
+
+
+def chart_serves_model(builder: Builder, chart: str) -> bool:
+    names = [
+        text(at(entry, "name"))
+        for entry in sequence(at(_load(builder, f"{chart}/Chart.yaml"), "dependencies"))
+    ]
+    prefix = posixpath.join(chart, "")
+    contents = [content for path, content in builder.contents.items() if path.startswith(prefix)]
+    values = [_load(builder, f"{chart}/values.yaml")]
+    values += [
+        raw.decode(errors="replace") for raw in contents if b"containers:" in raw and mentions_engine(raw)
+    ]
+    is_named = any(ChartUse(name, values).serves_model for name in (*names, ""))
+    return is_named or any(map(seems_workload, contents))
+
+
+@dataclass
+class ReleaseWriter:
+    builder: Builder
+    may_fetch: bool
+    cluster: ClusterFacts
+    repositories: list[ChartRepository] = field(default_factory=list)
+    """Those that the accepted releases need, and that the settings do not allow yet."""
+
+    def declare(
+        self, files: SourceFiles, pipeline: Pipeline, path: str, origin: Built, source: Built | None
+    ) -> str:
+        """Return the content of a ChartRelease at `path`, which `pipeline` reads. Raises NotReleased."""
+        key = key_of(origin.value)
+        reference: Object = {"kind": key.kind, "name": key.name}
+        namespace = key.namespace
+        if key.kind == "Application":
+            reference["file"] = f"/{origin.file}"
+            namespace = text(at(origin.value, "spec", "destination", "namespace"))
+        if source is not None and source.file:
+            reference["sourceFile"] = f"/{source.file}"
+        if is_verified(origin, source):
+            reference["skipVerify"] = True
+        release: Object = {
+            "apiVersion": API_VERSION,
+            "kind": "ChartRelease",
+            "metadata": {"name": key.name, **({"namespace": namespace} if namespace else {})},
+            "spec": {"from": reference},
+        }
+        files = files.with_files({path: emit(release)})
+        missing = self._list_missing(Survey(files, pipeline, pipeline.source.paths))
+        if missing and not self.may_fetch:
+            raise NeedsFetching(f"its chart needs {missing[0].url}, which only --fetch-charts contacts")
+        pipeline = replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
+        releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
+        for located in (located for located in releases.located if located.file == path):
+            try:
+                release["spec"] = {
+                    "from": reference,
+                    **self._describe_installed(releases.read_chart(located.release)),
+                }
+            except NotRendered as error:
+                hint = ". If it needs a login, add --chart-login" if error.is_transient else ""
+                raise NotReleased(f"{_refusal(error.problem)}{hint}") from None
+        _check_release(files.with_files({path: emit(release)}), pipeline, path)
+        self.repositories += [entry for entry in missing if entry not in self.repositories]
+        header = (
+            "# The pinned versions keep the running pods' labels. Leave them when the chart is updated.\n"
+        )
+        return header + emit(release, sort=False)
+
+    def _describe_installed(self, chart: Chart) -> Object:
+        """Return the fields with which a chart renders as it does in the cluster."""
+        pins = {text(pin["name"]): pin for pin in _list_versions(chart)}
+        tested = {"/".join(api.split("/")[:2]) for api in _list_mentioned_apis(ChartInput(chart, ()))}
+        served = {*self.cluster.served, *self.cluster.forbidden}
+        apis: list[Json] = []
+        for api, kinds in _COMMON_APIS.items():
+            if api in tested and (not served or served.intersection(kinds)):
+                apis += [api, *(f"{api}/{kind}" for kind in kinds)]
+        nodes = self.cluster.optional.get("Node", ())
+        versions = (text(at(node, "status", "nodeInfo", "kubeletVersion")) for node in nodes)
+        fields: Object = {
+            "pinnedVersions": [*pins.values()],
+            "apiVersions": apis,
+            "kubeVersion": max(versions, default=""),
+        }
+        return {name: value for name, value in fields.items() if value}
+
+    def _list_missing(self, survey: Survey) -> list[ChartRepository]:
+        allowed = tuple(f"{entry.url}/" for entry in survey.pipeline.chart_repositories)
+        charts = (chart for located in survey.locate_releases().located for chart in located.remote_charts)
+        urls = {chart.repository: chart.url for chart in charts if not f"{chart.url}/".startswith(allowed)}
+        sources = (built.value for built in self.builder.search("insecure: true"))
+        insecure = tuple(
+            text(at(value, "spec", "url")).rstrip("/") + "/"
+            for value in sources
+            if at(value, "spec", "insecure")
+        )
+        return [
+            ChartRepository(
+                url=repository, plain_http=url.startswith("oci://") and f"{url}/".startswith(insecure)
+            )
+            for repository, url in urls.items()
+        ]
+
+
+def _refusal(problem: Problem) -> NotReleased:
+    return NotReleased(f"its release is refused with {problem.code}: {problem.message}")
+
+
+def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:
+    source = files.read(pipeline)
+    servers = [server for server in list_servers(source) if server.file == path]
+    if keys := [server.key for server in servers if not server.obstacle]:
+        source = read_as_workloads(files, pipeline, keys)
+    for problem in source.problems:
+        if problem.file == path:
+            raise _refusal(problem)
+    if all(source.specs.file(key) != path for key in source.specs):
+        raise NotReleased(
+            servers[0].obstacle if servers else "with its values, the chart renders no model server"
+        )
+
+
+def _list_versions(chart: Chart) -> Iterator[Object]:
+    """Yield the versions of a chart's dependencies, under their aliases, and then its own."""
+    by_folder = parse_chart_files(chart)
+    dependencies = [entry for fields in by_folder.values() for entry in sequence(at(fields, "dependencies"))]
+    for folder in sorted(by_folder, key=len, reverse=True):
+        fields = mapping(by_folder[folder])
+        name = fields.get("name")
+        if not name or fields.get("type") == "library":
+            continue
+        versions = {key: str(fields[key]) for key in ("version", "appVersion") if fields.get(key)}
+        aliases = [at(entry, "alias") for entry in dependencies if folder and at(entry, "name") == name]
+        for alias in aliases or [name]:
+            yield {"name": alias or name, **versions}
+
+
+def _load(builder: Builder, path: str) -> Json:
+    return load_single_or_none(builder.contents.get(path.lstrip("/"), b""), Limits())

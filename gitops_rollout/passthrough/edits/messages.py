@@ -1,0 +1,70 @@
+"""Describe the fields that a revision keeps, for gates, `status` and `diff`."""
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import sequence
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.passthrough.edits.finder import key_of_kept
+from gitops_rollout.passthrough.selectors import SELECTS_NEW_PODS_ONLY
+from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
+from gitops_rollout.source.parsed_source import Source
+
+EDIT_DEFERRED = "EDIT_DEFERRED"
+
+
+def build_warning(source: Source, namespace: str, kept: KeptField, *, holds: bool) -> Problem:
+    key = key_of_kept(namespace, kept)
+    place = (
+        (source.passthrough.file(key), source.passthrough[key].document)
+        if key in source.passthrough
+        else ("", 0)
+    )
+    if not holds:
+        return Problem(*place, code=EDIT_DEFERRED, message=_describe_kept(kept))
+    message = f"{kept.title} {_describe_conflict(kept)}, so that edit and the rollout are held"
+    return Problem(*place, code=SELECTS_NEW_PODS_ONLY, message=f"{message}. {_describe_safe_order(kept)}")
+
+
+def build_hold(kept: KeptField) -> Hold:
+    remedy = _describe_safe_order(kept)
+    awaited = f"a change of {kept.title}, which {_describe_conflict(kept)}. {remedy}"
+    return Hold(HoldKind.STABLE_NEEDED, awaited, (kept.title,), remedy=remedy)
+
+
+def _describe_kept(kept: KeptField) -> str:
+    if kept.keeping is Keeping.KEYS:
+        return (
+            f"{kept.title} keeps {_name_keys(kept)} while {kept.revision} runs or is in the rollback window. "
+            "To revoke it now, write it with another value"
+        )
+    if kept.keeping is Keeping.SHARED:
+        return f"spec.{kept.field} of {kept.title} also covers {kept.revision}, while that has pods"
+    message = (
+        f"the edit of spec.{kept.field} in {kept.title} does not suit {kept.revision}. It takes effect with "
+        "the new revision's traffic, and an abort undoes it"
+    )
+    gap = ". All endpoints change at once, so a load balancer that targets the pods will have a gap"
+    return message + gap if kept.field == "ports" else message
+
+
+def _describe_conflict(kept: KeptField) -> str:
+    if kept.keeping is Keeping.ENCRYPTED:
+        return (
+            f"loses {_name_keys(kept)}, without which the running pods cannot restart, and cannot be merged"
+        )
+    return f"has a new spec.{kept.field} that would cut off the running pods"
+
+
+def _describe_safe_order(kept: KeptField) -> str:
+    if kept.keeping is Keeping.ENCRYPTED:
+        return "Keep the old key beside the new one, and remove it after the rollout"
+    if kept.kind != "Service":
+        return "Restore it, and add a copy for the new pods. Remove the old one after the rollout"
+    route = f"Write `route: Service/{kept.name}` and `strategy: Parallel`, which switches it with the traffic"
+    if kept.field == "ports":
+        return f"{route}. Or first roll out a name for the container's port, and use that as targetPort"
+    return f"{route}. Or let it select labels that the pods of both revisions have"
+
+
+def _name_keys(kept: KeptField) -> str:
+    return f"the key {first_few([*map(str, sequence(kept.value))])}"

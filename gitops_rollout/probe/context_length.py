@@ -1,0 +1,111 @@
+"""Compare how much of a prompt each revision reads, and how much of its model is on the GPU. No I/O.
+
+Ollama cuts the beginning off a prompt that does not fit, and moves layers to the CPU, both without an error.
+"""
+
+from dataclasses import dataclass, field
+
+from gitops_rollout.api.policy.probe import AnswerChange, Api, ProbeRequest
+from gitops_rollout.probe.conversation import _Conversation
+from gitops_rollout.probe.grading import Grade, grade_answer
+from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS, _tell_story
+from gitops_rollout.probe.reading import _build_body
+from gitops_rollout.probe.replies import Pair, excerpt
+from gitops_rollout.rollout.state.facts import Answer, Finding
+
+_SAME_CONTEXT = 0.9
+"""An engine that fits its context into the free memory finds a little more or less at each start."""
+_SAME_PROMPT = 0.75
+"""Another tokenizer counts at least this share of the tokens in plain English."""
+_GPU_POINTS = 10
+_MAX_COUNTED = 4
+"""The number of models whose prompt tokens are compared."""
+
+
+@dataclass(slots=True)
+class ContextComparer:
+    """Its methods return a finding only if the probe cannot pass."""
+
+    conversation: _Conversation
+    warnings: list[str] = field(default_factory=list)
+    _counted: int = 0
+    _shortened: set[str] = field(default_factory=set)
+    """The models whose shorter context is allowed."""
+
+    def compare_reports(self, model: str) -> Finding | None:
+        """Compare the engines' own numbers. Ollama has them only while the model is loaded."""
+        conversation = self.conversation
+        if not any(listing.reports or listing.unloaded for listing in conversation.listed):
+            return None
+        listings = conversation.list_again()
+        old = listings.stable.report_on(model)
+        new = listings.candidate.report_on(conversation.new_name(model))
+        if 0 < new.context < old.context:
+            change = f"has a context of {new.context} tokens instead of {old.context}"
+            is_slight = new.context >= old.context * _SAME_CONTEXT
+            if found := self._judge_context(model, change, new.context, is_slight=is_slight):
+                return found
+        if old.gpuPercent is None or new.gpuPercent is None or new.gpuPercent >= old.gpuPercent:
+            return None
+        is_allowed = (
+            old.gpuPercent - new.gpuPercent < _GPU_POINTS
+            or conversation.probe.allows(AnswerChange.CPU_OFFLOAD)
+            or conversation.circumstances.shares_gpu
+            or conversation.circumstances.has_users  # their models take memory too
+            or (conversation.is_other_model(model) and new.gpuPercent > 0)
+        )
+        change = f"has {new.gpuPercent}% of the model on the GPU instead of {old.gpuPercent}%"
+        declared = ", ".join(sorted((*conversation.probe.answer_changes, AnswerChange.CPU_OFFLOAD)))
+        return self._judge(model, change, f"answerChanges: [{declared}]", is_allowed=is_allowed)
+
+    def compare_prompts(self, model: str, api: Api, padding: int, max_tokens: int) -> Finding | None:
+        """Compare the tokens that a short prompt becomes, and then a long one if it has a `padding`."""
+        self._counted += 1
+        if self._counted > _MAX_COUNTED and not padding:
+            return None
+        body = {**_build_body(api, QUESTIONS[0].prompt(api), 1), "stream": False}
+        short = self.conversation.send_once(ProbeRequest("prompt tokens", api), model, body, None)
+        old, new = (reply.usage[0] for reply in short)
+        if old and new and old != new:
+            self.warnings.append(
+                f"{excerpt(model)}: the same prompt has {new} prompt_tokens instead of {old}, "
+                "so its chat template or tokenizer has changed"
+            )
+        if not padding or model in self._shortened:
+            return None
+        return self._ask_for_beginning(ProbeRequest(_RECALL, api, padding=padding), model, max_tokens, short)
+
+    def _ask_for_beginning(
+        self, request: ProbeRequest, model: str, limit: int, short: Pair
+    ) -> Finding | None:
+        """Ask for facts from the long prompt's first lines, for as long as only stable recalls them."""
+        story = _tell_story(request.padding, self.conversation.nonce)
+        for number, question in enumerate(_RECALL_QUESTIONS):
+            body = {**_build_body(request.api, story + question.prompt(request.api), limit), "stream": False}
+            pair = self.conversation.send_once(request, model, body, number)
+            old, new = (reply.usage[0] for reply in pair)
+            # Subtracting the short prompt leaves out the template's own tokens.
+            if old and new and new - short.candidate.usage[0] < (old - short.stable.usage[0]) * _SAME_PROMPT:
+                change = f"truncates a prompt of {old} tokens to a context of {new}"
+                return self._judge_context(model, change, new)
+            stable, candidate = (grade_answer(reply, question, limit) for reply in pair)
+            is_lost = candidate in (Grade.WRONG, Grade.LOOPING) or pair.stable.is_for_record
+            if stable is not Grade.RIGHT or not is_lost:
+                return None
+        change = f"recalls nothing from the beginning of a context of {request.padding} tokens, unlike stable"
+        return None if pair.stable.is_for_record else self._judge_context(model, change, request.padding // 2)
+
+    def _judge_context(
+        self, model: str, change: str, tokens: int, *, is_slight: bool = False
+    ) -> Finding | None:
+        is_declared = 0 < self.conversation.probe.context_length * _SAME_CONTEXT <= tokens
+        is_allowed = is_slight or is_declared or self.conversation.is_other_model(model)
+        self._shortened.add(model)
+        return self._judge(model, change, f"contextLength: {tokens}", is_allowed=is_allowed)
+
+    def _judge(self, model: str, change: str, setting: str, *, is_allowed: bool) -> Finding | None:
+        description = f"{excerpt(model)}: the candidate {change}"
+        if not is_allowed:
+            return Finding(Answer.NO, f"{description}; if that is intended, write {setting}")
+        self.warnings.append(description)
+        return None

@@ -1,0 +1,57 @@
+"""Keep Helm's controller and Argo CD away from a release that the pipeline renders.
+
+A HelmRelease or Application that was passed on before its opt-in stays published, but stopped: pruning it
+would uninstall the release. One that loses its opt-in is not passed on while its workloads are published,
+because it would install a second copy.
+"""
+
+from dataclasses import replace
+
+from gitops_rollout.api.json_values import Object, at, mapping, with_at
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.kinds.values import without
+from gitops_rollout.output.render.root import PassThroughObject
+from gitops_rollout.reconcile.chart_record import ChartRecord
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
+from gitops_rollout.source.parsed_source import Source
+
+
+def hold_rendered_origins(passthrough: PassThrough, source: Source, record: ChartRecord) -> PassThrough:
+    desired = dict(passthrough.desired)
+    removed = dict(passthrough.removed)
+    kept = set(passthrough.refused_files)
+    warnings = list(passthrough.warnings)
+    for key in sorted({*source.rendered_origins, *record.workloads}):
+        path = object_path(key)
+        folder, _, filename = path.rpartition("/")
+        origin = source.rendered_origins.get(key)
+        if path in removed and origin is not None and not origin.objects:
+            del removed[path]
+            kept.add(path)
+        elif path in removed:
+            raw = emit(_stop(removed.pop(path).value)).encode()
+            stopped = PassThroughObject(key.namespace, key.group, key.kind, key.name, raw)
+            desired[folder] = (*desired.get(folder, ()), stopped)
+        elif key in source.passthrough and folder in desired:
+            desired[folder] = tuple(found for found in desired[folder] if found.filename != filename)
+            kept.add(path)
+            message = (
+                f"{key.kind} {key.name} is not passed on, because it would install a second copy of "
+                f"{first_few(sorted(record.workloads.get(key, ())))}. Restore its ChartRelease, or approve "
+                "the workload's deletion"
+            )
+            warnings.append(Problem(file=source.passthrough.file(key), code="NO_EFFECT", message=message))
+    return replace(
+        passthrough, desired=desired, removed=removed, refused_files=frozenset(kept), warnings=tuple(warnings)
+    )
+
+
+def _stop(value: Object) -> Object:
+    if value.get("kind") == "HelmRelease":
+        return with_at(value, ("spec", "suspend"), new=True)
+    value = with_at(value, ("metadata",), without(mapping(value.get("metadata")), ("finalizers",)))
+    return with_at(
+        value, ("spec", "syncPolicy"), without(mapping(at(value, "spec", "syncPolicy")), ("automated",))
+    )

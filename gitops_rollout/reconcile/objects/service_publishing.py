@@ -1,0 +1,169 @@
+"""Publish the users' Services that follow a rollout, each with the selector that its workload's state gives.
+
+A rewritten Service names its workload in an annotation. A pass that skips that workload keeps the published
+selector, and so need not read its state.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec, with_source_spec
+from gitops_rollout.kinds.rendering.prune_protection import with_annotations
+from gitops_rollout.output.render.root import OTHERS, PassThroughObject
+from gitops_rollout.output.render.traffic import address_path
+from gitops_rollout.passthrough.reference_index import parse_object
+from gitops_rollout.reconcile.objects.kept_fields import KeptFields, with_kept_fields
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, without_followed_selector
+from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
+from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.traffic.selected_revisions import published_selectors
+from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.source.parsed_source import ObjectKey
+
+
+@dataclass(frozen=True)
+class ServiceRewriter:
+    """Rewrites Services for the state that their workloads have after one pass."""
+
+    snapshot: Snapshot
+    planned: Mapping[WorkloadKey, State | None]
+    """The state of each workload that this pass planned; None if it is removed."""
+    blocked: Collection[WorkloadKey] = ()
+    """The workloads that could not be planned. A merged gate may have changed them all the same."""
+
+    def rewrite_desired(self, passthrough: PassThrough) -> PassThrough:
+        """Return the pass-through objects with the followed selectors and the kept fields."""
+        desired = {
+            folder: tuple(self._rewrite_object(passthrough, each) for each in objects)
+            for folder, objects in passthrough.desired.items()
+        }
+        return replace(passthrough, desired=desired)
+
+    def rewrite_retained(self, passthrough: PassThrough) -> dict[str, bytes]:
+        """Rewrite the published objects whose source is refused, unreadable or gone, by their path."""
+        files = dict(self._kept.switch_retained())
+        namespaces = {
+            key.namespace
+            for key, state in self._states.items()
+            if state is None or state.graphs or state.routed or state.kept
+        }
+        for namespace in sorted(namespaces):
+            folder = f"{namespace}/{OTHERS}"
+            listing = passthrough.listings.get(folder) or self.snapshot.output.listing(folder)
+            desired = {each.filename for each in passthrough.desired.get(folder, ())}
+            for name in sorted((listing.generated_names & listing.files.keys()) - desired):
+                published = parse_object(listing.files[name]) if name.startswith("service-") else {}
+                if published.get("kind") == "Service":
+                    rewritten = self._rewrite(namespace, restore_source_spec(published), published)
+                    if rewritten != published:
+                        files[f"{folder}/{name}"] = emit(rewritten).encode()
+        return files
+
+    def find_duplicates(self) -> Iterator[tuple[str, Problem]]:
+        """Yield the file of each Service that a workload's folder publishes too, with a warning."""
+        source = self.snapshot.source
+        services = (*source.passthrough, *self.snapshot.passthrough.published_keys.values())
+        for service in sorted({key for key in services if (key.group, key.kind) == ("", "Service")}):
+            if owner := self._find_address_owner(service):
+                message = (
+                    f"Service {service.name} is not published, because that is the address of {owner.name}, "
+                    "which follows its serving revision. Remove yours, or give it another name"
+                )
+                file = source.passthrough.file(service) if service in source.passthrough else ""
+                yield object_path(service), Problem(file=file, code="ROUTE_NOT_OWNED", message=message)
+
+    def _find_address_owner(self, service: ObjectKey) -> WorkloadKey | None:
+        parts = service.name.split("-")
+        for length in range(1, len(parts)):
+            for key in self._graphs_by_prefix.get((service.namespace, "-".join(parts[:length])), ()):
+                if key not in self.planned:
+                    path = address_path(service.name)
+                    is_owner = self.snapshot.output.has_file(key.namespace, key.name, path)
+                else:
+                    followed = state.followed_services if (state := self.planned[key]) else ()
+                    is_owner = any(each.is_generated and each.name == service.name for each in followed)
+                if is_owner:
+                    return key
+        return None
+
+    @cached_property
+    def _graphs_by_prefix(self) -> Mapping[tuple[str, str], list[WorkloadKey]]:
+        """The workloads, by the namespace and the start of the names of their controller's Services."""
+        workloads: dict[tuple[str, str], list[WorkloadKey]] = {}
+        for key in self.snapshot.workload_kinds:
+            workloads.setdefault((key.namespace, key.name.replace(".", "-")), []).append(key)
+        return workloads
+
+    @cached_property
+    def _states(self) -> Mapping[WorkloadKey, State | None]:
+        """The states that decide. After a manual edit of a folder, its published selectors prove nothing."""
+        snapshot = self.snapshot
+        edited = {
+            folder.partition("/")[0]
+            for folder in snapshot.passthrough.listings
+            if not snapshot.own_commits.is_untouched(snapshot.output.path(folder))
+        }
+        doubtful = [key for key in snapshot.workload_kinds if key.namespace in edited] if edited else []
+        unplanned = {*self.blocked, *doubtful} - self.planned.keys()
+        routed = snapshot.output.routed_workloads() if unplanned else frozenset()
+        stored = {
+            key: state
+            for key in unplanned
+            if (key.namespace, key.name) in routed and (state := read_intact_state(snapshot, key))
+        }
+        return {**stored, **self.planned}
+
+    @cached_property
+    def _selectors(self) -> Mapping[tuple[str, str], tuple[WorkloadKey, Object]]:
+        """The workload and the selector of each followed Service, by its namespace and name."""
+        return {
+            (key.namespace, name): (key, {**selector})
+            for key, state in sorted(self._states.items())
+            if state is not None
+            for name, selector in published_selectors(state).items()
+        }
+
+    @cached_property
+    def _kept(self) -> KeptFields:
+        return KeptFields(self.snapshot, self.planned)
+
+    def _rewrite_object(self, passthrough: PassThrough, written: PassThroughObject) -> PassThroughObject:
+        if (written.group, written.kind) != ("", "Service"):
+            return self._kept.rewrite(written)
+        published = read_published(passthrough, ObjectKey(written.namespace, "", "Service", written.name))
+        if (written.namespace, written.name) not in self._selectors and FOLLOWS.encode() not in published:
+            return self._kept.rewrite(written)
+        service = parse_object(written.raw)
+        rewritten = self._rewrite(written.namespace, service, parse_object(published))
+        return written if rewritten == service else replace(written, raw=emit(rewritten).encode())
+
+    def _rewrite(self, namespace: str, written: Object, published: Object) -> Object:
+        if is_encrypted(written):
+            return written
+        name = text(at(written, "metadata", "name"))
+        is_edited = bool(published) and without_followed_selector(published).get("spec") != written.get(
+            "spec"
+        )
+        fields = self._kept.find(ObjectKey(namespace, "", "Service", name), is_edited=is_edited)
+        rewritten = with_kept_fields(written, fields)
+        if followed := self._selectors.get((namespace, name)) or self._read_unchanged(namespace, published):
+            key, selector = followed
+            rewritten = with_at(rewritten, ("spec", "selector"), selector)
+            if selector != at(written, "spec", "selector"):
+                rewritten = with_annotations(rewritten, {FOLLOWS: f"{key.kind}/{key.name}"})
+        return written if rewritten == written else with_source_spec(rewritten, written)
+
+    def _read_unchanged(self, namespace: str, published: Object) -> tuple[WorkloadKey, Object] | None:
+        """Return the published selector, if its workload still exists and this pass lacks its state."""
+        kind, _, name = text(at(published, "metadata", "annotations", FOLLOWS)).partition("/")
+        key = WorkloadKey(namespace, kind, name)
+        exists = self.snapshot.output.tree(key) is not None or key in self.blocked
+        if not exists or key in self._states:
+            return None
+        return key, mapping(at(published, "spec", "selector"))

@@ -1,0 +1,150 @@
+"""Withdraw canaries whose GPUs a workload of the same pipeline needs in order to serve.
+
+That workload may be at rest, and so have no plan. Its pending pods are therefore found in the cluster, with
+one request in a pass that has a canary. Only if there are any is the scheduler's queue simulated, with and
+without the canaries' spare pods: those beyond the size of their workloads.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.optional_reads import or_empty
+from gitops_rollout.cluster.observe.room import volcano
+from gitops_rollout.cluster.observe.room.nodes import is_active, node_of
+from gitops_rollout.cluster.observe.room.placement import Ledger
+from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
+from gitops_rollout.kinds.accelerators import accelerators_by_resource
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.values import read_count
+from gitops_rollout.reconcile.rules.contender import PATIENCE, Contender
+from gitops_rollout.reconcile.rules.managed_pods import ManagedPods, MissingReplica, PodId, id_of
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+
+_MAX_WITHDRAWN = 10
+"""The most canaries that one pass chooses, because each costs several simulations."""
+
+
+def may_make_room(contender: Contender) -> bool:
+    """Return whether this rule could hold a rollout."""
+    state = contender.state
+    return state.accepted.parsed_policy.proof is Proof.CLUSTER and (contender.is_canary or state.is_postponed)
+
+
+def make_room_for_neighbours(
+    contenders: Sequence[Contender], pods: ManagedPods, now: datetime
+) -> dict[WorkloadKey, Hold]:
+    """Return the CAPACITY holds of the canaries that must give way, or must not resume yet."""
+    rollouts = [*filter(may_make_room, contenders)]
+    if not rollouts or not pods.pending:
+        return {}
+    waiting = {key for key, _ in pods.pending}
+    spare = {rollout.key: pods.list_spare(rollout) for rollout in contenders if rollout.key in waiting}
+    missing = [*pods.find_missing(spare, now)]
+    if not missing:
+        return {}
+    spare |= {rollout.key: pods.list_spare(rollout) for rollout in rollouts if rollout.key not in spare}
+    queue = _SchedulerQueue(pods.cluster, missing, spare)
+    postponed = [rollout for rollout in rollouts if rollout.state.is_postponed]
+    leaving = [rollout for rollout in postponed if spare[rollout.key] and rollout.idle_time(now) < 1]
+    canaries = [rollout for rollout in rollouts if rollout.is_canary and spare[rollout.key]]
+    helped = queue.place_without(leaving + canaries) - queue.place_without(leaving)
+    canaries = [
+        canary
+        for canary in canaries
+        if not _has_yielded_in_vain(canary, spare[canary.key], helped)
+        and not _replaces_lost_pods(canary, spare[canary.key], missing, now)
+    ]
+    leaving += _choose_canaries(queue, leaving, canaries)
+
+    placed = queue.place_without(leaving)
+    if not placed:
+        return {}
+    # A pod that stays pending beside free GPUs lacks something else, so the wait for it is short.
+    queued = [rollout for rollout in postponed if leaving or rollout.idle_time(now) < PATIENCE]
+    names = tuple(sorted({workload_ref(replica.key) for replica in placed}))
+    hold = Hold(HoldKind.CAPACITY, f"its turn: its GPUs are needed to serve {first_few(names)}", names)
+    return {rollout.key: hold for rollout in leaving + queued}
+
+
+def _replaces_lost_pods(
+    canary: Contender, spare: Sequence[Object], missing: Sequence[MissingReplica], now: datetime
+) -> bool:
+    """Return whether its own stable lacks pods, and the canary serves already or will do so sooner."""
+    lost_at = [replica.since for replica in missing if replica.key == canary.key]
+    if not lost_at:
+        return False
+    has_head_start = all("" < text(at(pod, "status", "startTime")) < min(lost_at) for pod in spare)
+    state = canary.state
+    recently = format_timestamp(now - PATIENCE * state.limits.progress)
+    has_just_loaded = state.health is not None and state.health.readyAt > recently
+    is_moving = canary.is_loading_canary or has_just_loaded
+    return bool(state.published.traffic_percent) or (has_head_start and is_moving)
+
+
+def _has_yielded_in_vain(canary: Contender, spare: Sequence[Object], helped: set[MissingReplica]) -> bool:
+    if canary.state.postponed is None:
+        return False
+    # A pod that outlasted its withdrawal may be bound by a volume or an affinity, which are not simulated.
+    resumed_at = min(text(at(pod, "metadata", "creationTimestamp")) for pod in spare)
+    return all(replica.since < resumed_at for replica in helped)
+
+
+def _choose_canaries(
+    queue: "_SchedulerQueue", leaving: list[Contender], canaries: list[Contender]
+) -> list[Contender]:
+    """Return only as many canaries as help, and prefer those that rank last."""
+    canaries = sorted(canaries, key=lambda canary: canary.rank, reverse=True)
+    chosen: list[Contender] = []
+
+    def count_placed(length: int) -> int:
+        return len(queue.place_without(leaving + chosen + canaries[:length]))
+
+    goal = count_placed(len(canaries))
+    while len(chosen) < _MAX_WITHDRAWN and count_placed(0) < goal:
+        # The shortest list that reaches the goal cannot do without its last canary.
+        length = bisect_left(range(len(canaries)), goal, key=count_placed)
+        chosen.append(canaries[length - 1])
+        canaries = canaries[: length - 1]
+    return chosen
+
+
+class _SchedulerQueue:
+    """Places the pending pods of all teams by priority and age. Without the list of nodes, none fits."""
+
+    def __init__(
+        self,
+        cluster: ClusterReader,
+        missing: Sequence[MissingReplica],
+        spare: Mapping[WorkloadKey, Sequence[Object]],
+    ) -> None:
+        self._missing = missing
+        self._spare = spare
+        nodes = or_empty(cluster.list_if_allowed("v1", "Node", ""))
+        pods = [*filter(is_active, or_empty(cluster.list_if_allowed("v1", "Pod", "")))] if nodes else []
+        groups = or_empty(cluster.list_if_allowed(volcano.API_VERSION, "PodGroup", ""))
+        self._queues = volcano.Queues((), groups, ())
+        self._running = {id_of(pod): pod for pod in pods if node_of(pod)}
+        self._ledger = Ledger.of(nodes, [*self._running.values()], self._queues)
+        resources = {name for pod in pods if not node_of(pod) for name in accelerators_by_resource(pod)}
+        self._rivals = find_rivals(pods, resources, NodeMatcher(nodes), self._queues)
+        self._rivals.sort(key=lambda rival: -read_count(at(rival.members[0], "spec", "priority"), 0))
+
+    def place_without(self, rollouts: Iterable[Contender]) -> set[MissingReplica]:
+        """Return the missing replicas that get room once the spare pods of these rollouts have gone."""
+        gone = {id_of(pod) for rollout in rollouts for pod in self._spare[rollout.key]}
+        freed = (self._running[pod] for pod in gone if pod in self._running)
+        ledger = self._ledger.without(freed, self._queues)
+        placed: set[PodId] = set()
+        for rival in self._rivals:
+            members = {*map(id_of, rival.members)}
+            if gone.isdisjoint(members) and (after := ledger.place(rival.demands)):
+                ledger = after
+                placed |= members
+        return {replica for replica in self._missing if replica.pods <= placed}

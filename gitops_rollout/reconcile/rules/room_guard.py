@@ -1,0 +1,181 @@
+"""Let a serving pod stop only if its room will reach the successor.
+
+Kubernetes reserves nothing: a freed GPU goes to the first pending pod that fits. So a gate that stops pods
+first is held while the successor could not use their nodes, or other pods are ahead of it. Its reviewer is
+told if that could not be checked, and if the load will outlast the window.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from datetime import timedelta
+
+from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.policy.calendar import Calendar
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
+from gitops_rollout.cluster.observe.room.forecast import forecast_room
+from gitops_rollout.errors import ClusterUnavailable
+from gitops_rollout.kinds.pod_sets import list_pod_sets
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.reconcile.rules.turns import find_demands
+from gitops_rollout.revision.history import REVISION_LABEL
+from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.room import RoomForecast
+from gitops_rollout.rollout.state.room_use import RoomCheck
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.traffic import routing
+
+_NEAR_FUTURE = timedelta(days=1)
+
+
+def guard_room(
+    inputs: PlanInput,
+    before: State,
+    planned: Plan,
+    cluster: ClusterReader | None,
+    replan: Callable[[PlanInput], Plan],
+) -> Plan:
+    """Return `planned` with notices for its reviewer, or the plan under a hold."""
+    state = planned.state
+    if not planned.room.replaced or state.offered is None:
+        return planned
+    is_repair = inputs.observation.answer_to(Fact(FactType.ROUTABLE, before.candidate or "")) is Answer.NO
+    if before.phase is RolloutPhase.REPLACING and is_repair:
+        return planned  # the pods that restart first do not serve
+    successor = planned.history.spec(inputs.key, planned.history[state.offered].text, state.accepted.controls)
+    forecast, pods = _read_forecast(inputs, planned, cluster, successor)
+    check = _classify(forecast)
+    room = replace(planned.room, check=check)
+    is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
+    if cluster is not None and cluster.is_unreachable and is_observed:
+        return replan(inputs.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, "the cluster, to check for room")))
+    if check in (RoomCheck.CONTESTED, RoomCheck.BLOCKED):
+        obstacle = _describe_obstacle(forecast, check)
+        hold = _build_hold(inputs, planned, forecast, obstacle)
+        held = replan(inputs.with_holds(hold))
+        if not held.room.replaced:  # otherwise it was merged or overridden
+            note = Problem(code="WAITING_FOR_ROOM", message=f"no pod stops: it waits for {hold}")
+            room = replace(room, obstacle=obstacle, shortage=forecast.shortage)
+            return replace(held, room=room, notes=(*held.notes, note), watches_cluster=True)
+    notices = [_describe_closing(inputs, planned, successor, pods)]
+    if (
+        forecast.unchecked
+        and find_demands(successor)
+        and (cluster is not None or is_parallel(state.strategy))
+    ):
+        notices.append(
+            f"it is unchecked whether the new pods get the GPUs that stable frees: {forecast.unchecked}. "
+            "Before you merge, check that they can use stable's nodes, and that no pod is pending for GPUs"
+        )
+    is_rechecked = room.merges_itself or (inputs.applies_to_cluster and state.stops_stable_first)
+    if check is RoomCheck.CLEAR and find_demands(successor) and not is_rechecked:
+        notices.append(
+            "the check that the new pods get the GPUs that stable frees dates from the last pass that could "
+            "read the cluster, and your merge does not repeat it. A pod that is pending by then can take them"
+        )
+    return replace(
+        planned,
+        room=room,
+        checklist=(*planned.checklist, *filter(None, notices)),
+        watches_cluster=planned.watches_cluster or cluster is not None,
+    )
+
+
+def _read_forecast(
+    inputs: PlanInput, planned: Plan, cluster: ClusterReader | None, successor: Spec
+) -> tuple[RoomForecast, Sequence[Object]]:
+    """Return the forecast, and stable's pods."""
+    if cluster is None:
+        return RoomForecast(unchecked="the service reads no cluster"), ()
+    state = planned.state
+    observed = inputs.kind.under(state.strategy).observed
+    names = [graph.name for graph in graphs.graphs_of(state, state.stable)]
+    try:
+        pods = [
+            pod
+            for name in names or [routing.object_name(state, state.stable) or inputs.key.name]
+            for pod in cluster.pods(inputs.key.namespace, observed.pods(name))
+            if at(pod, "metadata", "labels", REVISION_LABEL) != state.offered
+        ]
+    except ClusterUnavailable:
+        return RoomForecast(unchecked="stable's pods could not be listed"), ()
+    is_loading = any(
+        pod.state is PodState.STARTING and not pod.restarts and state.stable in pod.revisions
+        for pod in inputs.observation.observed_pods or ()
+    )
+    if shortest_startup_seconds(pods) is None and not is_loading:
+        return RoomForecast(), pods  # none of them serves or is about to, and the successor may be the repair
+    forecast = forecast_room(
+        cluster.list_if_allowed,
+        successor,
+        pods,
+        planned.room.replaced,
+        get_if_allowed=cluster.get_if_allowed,
+        leaves_gap=planned.room.leaves_gap,
+    )
+    return forecast, pods
+
+
+def _classify(forecast: RoomForecast) -> RoomCheck:
+    are_ours = (any(label.startswith(OUR_PREFIX) for label, _ in pod.labels) for pod in forecast.ahead)
+    if forecast.misfit or not all(are_ours):
+        return RoomCheck.BLOCKED
+    if forecast.ahead:
+        return RoomCheck.CONTESTED
+    return RoomCheck.UNCHECKED if forecast.unchecked else RoomCheck.CLEAR
+
+
+def _name_pods(forecast: RoomForecast) -> tuple[str, ...]:
+    return tuple(f"{pod.namespace}/{pod.name}" for pod in forecast.ahead)
+
+
+def _describe_obstacle(forecast: RoomForecast, check: RoomCheck) -> str:
+    whose = "another rollout's pending pods" if check is RoomCheck.CONTESTED else "pending pods"
+    return forecast.misfit or f"{whose} would take the freed GPUs first ({first_few(_name_pods(forecast))})"
+
+
+def _build_hold(inputs: PlanInput, planned: Plan, forecast: RoomForecast, cause: str) -> Hold:
+    gate = planned.approved if planned.takes_proven_gate else planned.gate
+    step = gate.step.removesuffix(gates.TRAFFIC_SUFFIX) if gate is not None else gates.DRAINED
+    target = f"{gates.COMPLETE} --skip-soak" if step == gates.DRAINED else step
+    command = f"gitops-rollout promote {workload_ref(inputs.key)} --to {target} --override --reason REASON"
+    remedy = f"{forecast.remedy}. To go on regardless, for all rounds of this step, run `{command}`"
+    return Hold(
+        HoldKind.ROOM, f"room for the new revision: {cause}. {remedy}", _name_pods(forecast), remedy=remedy
+    )
+
+
+def _describe_closing(inputs: PlanInput, planned: Plan, successor: Spec, pods: Sequence[Object]) -> str:
+    """Return a notice if a window closes or a freeze begins within a day, and so may overlap the load."""
+    windows = planned.state.accepted.parsed_policy.windows
+    closing = Calendar(windows, inputs.desired.freezes, inputs.key.namespace).next_closing(inputs.now)
+    if closing is None or not inputs.now < closing <= inputs.now + _NEAR_FUTURE:
+        return ""
+    beginning = f"rollouts are held from {format_timestamp(closing)}"
+    ending = "The round is then finished nevertheless, and the hold applies to the next"
+    measured = shortest_startup_seconds(pods)
+    seconds = int(
+        measured or max((pod_set.declared_startup for pod_set in list_pod_sets(successor)), default=0)
+    )
+    if not seconds:
+        return f"{beginning}, and this load may outlast that. {ending}"
+    evidence = "stable's took" if measured else "its startup probe allows"
+    last_start = format_timestamp(closing - timedelta(seconds=seconds))
+    return (
+        f"{beginning}, and this load will outlast that unless it starts by {last_start}: "
+        f"{evidence} {format_duration(seconds)}. {ending}"
+    )

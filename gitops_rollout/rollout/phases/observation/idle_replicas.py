@@ -1,0 +1,182 @@
+"""Keep ready replicas from staying idle, and requests from going to a revision without any.
+
+Each function returns None if it has nothing to do.
+"""
+
+from dataclasses import replace
+
+from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases.observation import checks, unhealthy_stable
+from gitops_rollout.rollout.phases.unattended import decide_unattended
+from gitops_rollout.rollout.state import clocks, external_checks
+from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import ApprovalLoss
+from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
+from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.router_state import is_stable_unbound, manages_routers
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.traffic import rounds, stable_capacity
+
+_LONG_HOLDS = (HoldKind.WINDOW, HoldKind.FREEZE, HoldKind.ENVIRONMENT)
+
+
+def divert_from_dead_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Send all traffic to the candidate while stable has no ready pod, and back when it has recovered.
+
+    This approves no step: gates and soaks still use the weight from before the diversion.
+    """
+    state = builder.state
+    published = state.published
+    if not builder.rolling_out or not state.has_route or manages_routers(state):
+        return None
+    if published.diverted:
+        if not _has_stable_recovered(inputs, builder) or not timing.has_settled(inputs, builder):
+            return None
+        return replace(builder, state=rounds.without_diversion(state))
+    is_dead = unhealthy_stable.is_stable_down(inputs, builder) and bool(
+        stable_capacity.why_stable_cannot_serve(inputs, builder)
+    )
+    if not is_dead or published.weight == 100 or stable_capacity.is_published_empty(inputs, builder):
+        return None
+    if not _may_take_all_traffic(inputs, builder):
+        return None
+    message = f"stable {state.stable} has no ready pod: the candidate gets all traffic until it has"
+    return replace(builder, state=rounds.with_diversion(state)).note("STABLE_UNHEALTHY", message)
+
+
+def _has_stable_recovered(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    state = builder.state
+    if inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES:
+        return True
+    is_counted = state.stable in inputs.observation.serving_replicas
+    can_serve = is_counted and not stable_capacity.why_stable_cannot_serve(inputs, builder)
+    return can_serve and stable_capacity.can_stable_take_over(inputs, builder)
+
+
+def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the candidate serves, and has passed its probe or has users' requests already."""
+    state = builder.state
+    candidate = state.candidate or ""
+    ready = ready_units(inputs.kind, state.accepted.controls, inputs.observation, candidate)
+    doubts = (HoldKind.POLICY_NOT_ATTACHED, HoldKind.CLUSTER_UNREACHABLE)
+    if not ready or not stable_capacity.is_candidate_needed(inputs, builder):
+        return False
+    if any(map(inputs.desired.find_hold, doubts)) or inputs.desired.route_obstructed:
+        return False
+    found = external_checks.external_checks(state, None)
+    if any(check.state is CheckState.FAILED for check in found):
+        return False
+    if state.published.weight:
+        return True
+    due = [check for check in found if check.state is not CheckState.EARLY]
+    is_probed = any(check.is_probe for check in due) and all(check.verdict for check in due)
+    may_serve = builder.approvals.loss in (None, ApprovalLoss.ANSWERS_CHANGED)  # other answers beat none
+    is_approved = state.rejected is None and may_serve and not inputs.desired.objection
+    is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
+    is_reachable = not inputs.observation.missing(transitions.soak_facts(state))
+    return is_probed and is_approved and is_reachable and not is_blocked
+
+
+def reuse_last_replicas(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder | None:
+    """Return the traffic of stable's last replicas if they turn out to have to stay."""
+    state = builder.state
+    is_idle = state.published.weight == 100 and not state.published.diverted and not is_stable_unbound(state)
+    if gate is None or not is_idle or not rounds.count_replaced(inputs.kind, builder.history, state, gate):
+        return None
+    hold = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or inputs.desired.find_hold(HoldKind.ROOM)
+    is_held = hold is not None and hold == timing.gate_timing(inputs, builder, gate).hold
+    if not is_held and not _has_failed_check(inputs, builder, gate):
+        return None
+    share = rounds.carried_share(inputs.kind, state)
+    if not share or stable_capacity.why_stable_cannot_serve(inputs, builder):
+        return None
+    message = f"stable's last replicas must stay, so the candidate's traffic falls to {share} %"
+    return builder.with_published(weight=share).note("SHARE_LOWERED", message)
+
+
+def _has_failed_check(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a check with `onFailure: Hold` has failed, and keeps the gate closed."""
+    if not timing.required_soak_seconds(inputs, builder, gate):
+        return False
+    return any(
+        inputs.observation.answer_to(fact) is Answer.NO for fact in checks.unpassed_checks(inputs, builder)
+    )
+
+
+def end_stalled_replacement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Return a drained candidate's replicas to stable if the newer revision does not come to take them."""
+    state = builder.state
+    is_drained = state.has_route and not state.published.has_traffic and state.since.drain is None
+    if state.phase is not RolloutPhase.REPLACING or not is_drained or gates.targets_former_stable(state):
+        return None
+    if state.is_replacing_load or not rounds.has_given_up_capacity(inputs.kind, state):
+        return None
+    gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
+    hold = timing.gate_timing(inputs, builder, gate).hold
+    if hold is not None and hold.kind is HoldKind.CLUSTER_UNREACHABLE:
+        return None
+    waited = inputs.now - parse_timestamp(clocks.last_progress(state))
+    is_late = builder.policy.proof is Proof.CLUSTER and waited >= builder.limits.progress
+    if not (is_late or builder.policy.suspend or (hold is not None and hold.kind in _LONG_HOLDS)):
+        return None
+    message = f"{state.offered} cannot start yet, so the idle replicas of {state.candidate} return to stable"
+    return end_attempt(builder).note("WAITING_FOR_ROLLBACK", message)
+
+
+def end_stalled_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
+    """Return to stable if ready replicas cannot get the traffic of those that stable gave up for them."""
+    state = builder.state
+    if not builder.rolling_out or not rounds.has_given_up_capacity(inputs.kind, state):
+        return None
+    gate = due_gate.next_gate_due(inputs.kind, builder.history, replace(state, rejected=None, withdraw=None))
+    if gate is None or gate.weight is None or not rounds.finishes_round(inputs.kind, state, gate):
+        return None
+    health = state.health
+    # A lowered weight belongs to a round that had ended. The wait counts from the last commit.
+    if health is None or health.loweredFrom or health.notServingSince or builder.previous != state:
+        return None
+    if inputs.observation.missing(transitions.soak_facts(state)) or gates.targets_former_stable(state):
+        return None
+    if state.is_declined:
+        return end_attempt(builder)
+    obstacle = _find_lasting_obstacle(inputs, builder, gate)
+    return checks.reject_for_check(builder, obstacle) if obstacle else None
+
+
+def _find_lasting_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> str:
+    """Describe what has kept a round's traffic gate closed for too long, or return ""."""
+    state = builder.state
+    limits = builder.limits
+    names = external_checks.blocking_checks(state, gate)
+    blocking = [check for check in external_checks.external_checks(state, gate) if check.name in names]
+    for check in blocking:
+        if check.state is CheckState.FAILED:
+            return f"{check.name}: {check.reason or 'reported as failed'}"
+    waited = inputs.now - parse_timestamp(state.since.changed)
+    limit = limits.outage if state.runs_without_stable else limits.progress
+    awaited = []
+    for check in blocking:
+        if check.is_probe and check.obstacle and waited >= limits.load:  # the model may still be loading
+            return f"{check.name}: undecided at the progress deadline: {check.obstacle}"
+        # With the header, the replicas are busy with the evaluation that their step asks for.
+        if not check.is_probe and (state.stops_stable_first or not state.published.header):
+            awaited.append(f"the verdict of check {check.name}")
+    if hold := timing.gate_timing(inputs, builder, gate).hold:
+        awaited.append(hold.message)
+    if decide_unattended(inputs, builder, gate).objection:
+        awaited.append(f"the merge of gate {gate.step}")
+    if inputs.desired.route_obstructed or state.withdraw is not None:
+        awaited.append("a repair of the source")
+    if not awaited or waited < limit:
+        return ""
+    length = format_duration(int(limit.total_seconds()))
+    return f"its ready pods had no traffic for {length}, in place of stable's, and waited for {awaited[0]}"

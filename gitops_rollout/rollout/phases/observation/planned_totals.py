@@ -1,0 +1,175 @@
+"""Follow the Dynamo planners of both revisions with the total that a parallel rollout's steps divide.
+
+The total starts as stable's running count. Later it grows by each ready worker that either planner adds, and
+falls by each that stable's planner removes beyond stable's share. An abort gives stable that total. So the
+candidate's planner never lowers it: a faster candidate says nothing about stable's need. Under `maxSurge: 0`
+the total does not grow after the first step.
+"""
+
+from dataclasses import replace
+
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import LIVE
+from gitops_rollout.rollout.state.inputs import PublishedPlanInput
+from gitops_rollout.rollout.state.model import Graph, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.planned_counts import PlannedCount
+from gitops_rollout.rollout.strategies import graphs, planned_counts
+from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
+from gitops_rollout.rollout.strategies.registry import strategy_of
+
+_COUNT_UNKNOWN = (
+    "its steps are sized from the workers that its planner runs, whose number is not known yet: no gate "
+    "opens until the cluster has been read"
+)
+
+
+def follow_planners(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Size the rollout from the planners' counts, before any gate is judged."""
+    builder = update_planned_counts(inputs, _drop_unplanned(inputs, builder))
+    state = builder.state
+    if not state.planned or not state.graphs:
+        return builder
+    if state.phase is RolloutPhase.OFFERED:
+        builder = _begin(inputs, builder)
+    elif builder.rolling_out and inputs.published.is_untouched and state == inputs.published.file.state:
+        builder = _follow(inputs, builder)
+    if planned_counts.awaits_totals(inputs.kind, builder.history, builder.state):
+        finding = inputs.observation.findings.get(LIVE)
+        builder = builder.note("AUTOSCALER_UNREAD", f"{_COUNT_UNKNOWN}{f' ({finding})' if finding else ''}")
+    return builder if builder.state == state else update_planned_counts(inputs, builder)
+
+
+def _drop_unplanned(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Return to the source's counts if it stops the planner in mid-rollout."""
+    state = builder.state
+    before = observed_counts(state.accepted.controls)
+    if not before or not state.planned:
+        return builder
+    planned = planned_counts.list_planned(inputs.kind, builder.history, state)
+    totals = {name: total for name, total in before.items() if name in planned or state.is_autoscaled(name)}
+    if totals == before:
+        return builder
+    controls = with_observed_counts(state.accepted.controls, totals)
+    builder, waits = strategy_of(inputs.kind).requests_first(inputs, builder, controls)
+    return settle(inputs, builder if waits else strategy_of(inputs.kind).scaled(inputs, builder, controls))
+
+
+def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Take the totals from stable. A renamed worker gets that of stable's worker with the same role."""
+    kind = inputs.kind
+    state = builder.state
+    controls = state.accepted.controls
+    lacks_room = _lacks_room(inputs, state)
+    running = _read_running(inputs, state, lacks_room=lacks_room)
+    stable_text = builder.history[state.stable].text
+    if not kind.planned_components(stable_text, controls) <= running.keys():
+        return builder
+    stable_roles = kind.roles(stable_text)
+    by_role = {stable_roles.get(name): count for name, count in running.items()}
+    new_roles = kind.roles(builder.history[state.offered or ""].text)
+    written = kind.counts(with_observed_counts(controls, {}))
+    smallest = kind.guarantees(controls).min_replicas
+    before = observed_counts(controls)
+    totals = {name: before[name] for name in before if state.is_autoscaled(name)}
+    for name in sorted(planned_counts.sized_components(kind, builder.history, state)):
+        count = running.get(name, by_role.get(new_roles.get(name, ""), written[name]))
+        # A new total replaces the open gate, so the reviewer is spared a moderate fall.
+        is_near = before.get(name, 0) // 2 < count <= before.get(name, 0) and not lacks_room
+        totals[name] = max(1, smallest.get(name, 1), before[name] if is_near else count)
+    if totals == before:
+        return builder
+    accepted = replace(state.accepted, controls=with_observed_counts(controls, totals))
+    return settle(inputs, builder.with_state(accepted=accepted))
+
+
+def _read_running(inputs: PublishedPlanInput, state: State, *, lacks_room: bool) -> dict[str, int]:
+    """Return stable's planned counts, without the workers for which the cluster has no room."""
+    observation = inputs.observation
+    stable = state.graph(state.stable)
+    counts = {}
+    for name, live in observation.planned_counts.get(stable.name if stable else "", {}).items():
+        counts[name] = live.replicas
+        if lacks_room:
+            ready = observation.serving_replicas.get(state.stable, {}).get(name, 0)
+            counts[name] = min(live.replicas, ready or live.replicas)
+    return counts
+
+
+def _lacks_room(inputs: PublishedPlanInput, state: State) -> bool:
+    observation = inputs.observation
+    pods = (pod for pod in observation.observed_pods or () if state.stable in pod.revisions)
+    return state.stable in observation.capacity_waits or any(pod.reason == "Unschedulable" for pod in pods)
+
+
+def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    state = builder.state
+    before = observed_counts(state.accepted.controls)
+    totals = dict(before)
+    planned = {name: dict(records) for name, records in state.planned.items()}
+    followed = []
+    for graph in state.graphs:
+        for name, record in state.planned.get(graph.name, {}).items():
+            if name in totals and record.target is None and record.size:
+                planned[graph.name][name], change = _measure(inputs, builder, graph, name, before[name])
+                # Without surge, a planner may only have taken a GPU that a round has freed.
+                totals[name] += min(0, change) if builder.policy.capacity.forbids_surge else change
+                followed.append((graph.revision, name))
+    if planned == state.planned:
+        return builder
+    smallest = inputs.kind.guarantees(state.accepted.controls).min_replicas
+    totals = {name: max(1, smallest.get(name, 1), total) for name, total in totals.items()}
+    if totals != before:
+        controls = with_observed_counts(state.accepted.controls, totals)
+        builder, waits = strategy_of(inputs.kind).requests_first(inputs, builder, controls)
+        if waits:
+            return settle(inputs, replace(builder, waits_for_scaling=True))
+        builder = strategy_of(inputs.kind).scaled(inputs, builder, controls)
+    builder = settle(inputs, _lower_stable(builder.with_state(planned=planned)))
+    # The sizes that follow from a planner's decision are no instruction to the planners.
+    for revision, name in followed:
+        holder = builder.state.graph(revision)
+        if holder is not None and (size := (holder.replicas or {}).get(name)):
+            planned[holder.name][name] = replace(planned[holder.name][name], size=size)
+    return builder.with_state(planned=planned)
+
+
+def _measure(
+    inputs: PublishedPlanInput, builder: PlanBuilder, graph: Graph, name: str, total: int
+) -> tuple[PlannedCount, int]:
+    """Return a component's record for its live count, and the change of the total."""
+    state = builder.state
+    record = state.planned[graph.name][name]
+    live = inputs.observation.planned_counts.get(graph.name, {}).get(name)
+    ready = inputs.observation.serving_replicas.get(graph.revision, {}).get(name)
+    if live is None or ready is None or not live.is_applied:
+        return record, 0
+    seen = (record.size or 0) if record.seen is None else record.seen
+    running = min(live.replicas, max(seen, ready))
+    if graph.revision != state.stable:
+        if running <= seen:
+            return record, 0
+        # Workers that only make up the planner's minimum are no sign of load.
+        minimum = inputs.kind.planned_minimums(builder.history[graph.revision].text).get(name, 0)
+        return replace(record, seen=running), max(0, running - max(seen, record.size or 0, minimum))
+    weight = state.published.traffic_percent
+    if live.replicas > seen:
+        record = replace(record, raisedAt=weight)
+    if running == seen:
+        return record, 0
+    share = total - total * weight // 100
+    change = max(0, running - max(seen, share)) + min(0, running - min(seen, share))
+    return replace(record, seen=running), change
+
+
+def _lower_stable(builder: PlanBuilder) -> PlanBuilder:
+    """Record the workers that stable's planner has removed, so that an abort waits for them."""
+    state = builder.state
+    stable = state.graph(state.stable)
+    replicas = graphs.replicas_of(state, state.stable)
+    for name, record in state.planned.get(stable.name if stable else "", {}).items():
+        if record.target is None and record.seen is not None and name in replicas:
+            replicas[name] = min(replicas[name], max(1, record.seen))
+    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, replicas))

@@ -1,0 +1,69 @@
+"""Start only the new revision when a workload at zero replicas is scaled up with another template.
+
+Stable would load a model that no commit asked to run, and take the GPUs. So it stays at zero, and the steps
+become one gate. If that gate is declined or cannot open, stable starts after all.
+"""
+
+from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.kinds.worker_counts import has_no_workers
+from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases.settle import update_capacity_and_pools
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import manages_routers
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+
+
+def update_waking(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    state = builder.state
+    if state.runs_candidate:
+        # A new attempt with the same candidate, as after `gate retry`, still has no stable beside it.
+        return builder if state.waking is None else builder.with_state(waking=state.attempt)
+    if state.phase is RolloutPhase.OFFERED and _is_stable_off(inputs, builder):
+        waking = update_capacity_and_pools(inputs, builder.with_state(waking=state.attempt))
+        gate = due_gate.next_gate_due(inputs.kind, waking.history, waking.state)
+        starts_pods = gate and gate.partition is not None and not starts_no_pods(inputs, waking, gate)
+        if starts_pods and timing.gate_timing(inputs, waking, gate).may_open:
+            return waking
+    if state.waking is None:
+        return builder
+    builder = builder.with_state(waking=None)
+    return builder if state.candidate else update_capacity_and_pools(inputs, builder)
+
+
+def starts_no_pods(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a gate would begin a rollout without any pod. The scale-up asks for the approval."""
+    state = builder.state
+    is_first_step = state.candidate is None and gate.partition is not None
+    return is_first_step and _is_at_zero(inputs, builder, state)
+
+
+def _is_at_zero(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
+    """Return whether the source has parked the workload. An autoscaler's counts say nothing about that."""
+    revision = builder.history.get(builder.state.offered)
+    if revision is None or _is_autoscaled(inputs, state):
+        return False
+    return has_no_workers(inputs.kind, revision.text, state.accepted.controls)
+
+
+def _is_autoscaled(inputs: PlanInput, state: State) -> bool:
+    scaled = inputs.kind.adapter_components(state.accepted.controls)
+    return state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER or bool(scaled or state.planned)
+
+
+def _is_stable_off(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether stable has no replica, and only the service could give it one."""
+    state = builder.state
+    previous = builder.previous
+    if previous is None or previous.candidate or manages_routers(state):
+        return False
+    if not previous.is_waking and not _is_at_zero(inputs, builder, previous):
+        return False
+    # In one object, a route or a written partition keeps replicas on stable.
+    needs_stable = state.routed is not None or any(inputs.kind.floors(state.accepted.controls).values())
+    if needs_stable and not strategy_traits(inputs.kind).object_per_revision:
+        return False
+    return not _is_autoscaled(inputs, state) and not any(graph.workers for graph in state.graphs)

@@ -1,0 +1,248 @@
+"""Track rounds: the replacement of some of stable's replicas, which stop before the new ones start.
+
+A round begins when stable gives up replicas, and ends when their successors carry their traffic. Waiting is
+safe only between rounds.
+
+Stable's last replicas can stop only when they have no traffic. So the last round begins with the move to
+100%. The candidate has soaked before that: in an earlier step, or else at the share of its replicas.
+
+`kind` must be configured for the state's strategy.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+
+from gitops_rollout.api.policy.policy import Proof, Step
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state import live_groups
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.room_use import RoomUse
+from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+
+
+def has_given_up_capacity(kind: Kind, state: State) -> bool:
+    """Return whether stable has given up replicas whose traffic the candidate has not taken over.
+
+    That includes stable's last replicas, from when they lose their traffic until their successors are
+    published.
+    """
+    if state.candidate is None:
+        return False
+    counts = kind.counts(state.accepted.controls)
+    weight = without_diversion(state).published.traffic_percent
+    if weight == 100:
+        return any(kept for name, kept in (state.partition or {}).items() if counts.get(name))
+    return live_groups.updated_share(state) > weight and any(
+        100 * (counts[name] - kept) // counts[name] > weight
+        for name, kept in _stable_replicas(kind, state).items()
+        if counts.get(name)
+    )
+
+
+def with_diversion(state: State) -> State:
+    """Return the state with all traffic on the candidate, and a record of the part that is stable's."""
+    published = state.published
+    return replace(state, published=replace(published, weight=100, diverted=100 - published.traffic_percent))
+
+
+def without_diversion(state: State) -> State:
+    """Return the state with the weight of its step, even if stable is down and its share is diverted."""
+    published = state.published
+    if not published.diverted:
+        return state
+    return replace(state, published=replace(published, weight=100 - published.diverted or None, diverted=0))
+
+
+def rounds_step_up(state: State, gate: Gate) -> bool:
+    """Return whether a gate only gives the published step of an autoscaled workload its first group."""
+    is_same_step = state.phase is RolloutPhase.ROLLING_OUT and gate.step == state.published.step
+    return is_same_step and bool(live_groups.partition_for_one_group(state))
+
+
+def finishes_round(kind: Kind, state: State, gate: Gate | None) -> bool:
+    """Return whether a gate only puts idle capacity to work: what stable has given up, or new routers."""
+    is_running = state.phase is RolloutPhase.ROLLING_OUT and not state.is_postponed
+    if gate is None or not is_running:
+        return False
+    if gate.step == gates.BIND:
+        return True  # even beside a whole stable: unbound routers would miss their progress deadline
+    if not has_given_up_capacity(kind, state):
+        return False
+    weight = without_diversion(state).published.traffic_percent
+    if weight == 100:
+        return gate.partition is not None or gate.step in (gates.DRAINED, gates.PROMOTE)
+    if gate.weight is not None:
+        return weight < carried_share(kind, state) and _has_begun(kind, state, gate.base_step)
+    return gate.partition is not None and _has_unused_room(kind, state) and _has_begun(kind, state, gate.step)
+
+
+def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str]) -> bool:
+    """Return whether a gate is part of a further round of one of the `begun` steps, whose soak lies ahead."""
+    is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
+    if (
+        not is_limited
+        or not strategy_traits(kind).object_per_revision
+        or state.phase is not RolloutPhase.ROLLING_OUT
+    ):
+        return False
+    partition = state.partition or {}
+    targets = _step_partitions(kind, state)
+    unfinished = [name for name in begun if is_lower(targets.get(name, partition), partition)]
+    if not unfinished or gate.base_step not in (*unfinished, gates.DRAINED):
+        return False
+    # The last step's soak comes when stable is gone, which is too late for the rollout's only soak.
+    *earlier, last = gates.rollout_steps(kind, state)
+    remaining = gate.partition if gate.stable_replicas is None else gate.stable_replicas
+    if last.name in unfinished and not any((remaining or {}).values()):
+        return any(any(targets[step.name].values()) and _tests_as_much(step, last) for step in earlier)
+    return True
+
+
+def _tests_as_much(step: Step, last: Step) -> bool:
+    """Return whether a step soaks under users' traffic, with all checks of the last step."""
+    has_traffic = step.traffic is None or step.traffic.weight != 0
+    has_checks = {check.name for check in step.checks} >= {check.name for check in last.checks}
+    return has_traffic and has_checks and step.soak >= last.soak
+
+
+def carried_share(kind: Kind, state: State) -> int:
+    """Return the candidate's percentage of the published replicas, in its scarcest component."""
+    counts = kind.counts(state.accepted.controls)
+    group = sizing.routed_group(kind, state)
+    shares = [
+        100 * max(0, counts[name] - kept) // counts[name]
+        for name, kept in (state.partition or {}).items()
+        if counts.get(name) and (not group or name in group)
+    ]
+    return min([*shares, live_groups.updated_share(state)])
+
+
+def weight_to_publish(kind: Kind, state: State, gate: Gate) -> int:
+    """Return the weight that a traffic gate publishes now. The rest is a new round, which holds can stop."""
+    if _idles_stable(kind, state, gate) and not begins_last_round(kind, state, gate):
+        return max(carried_share(kind, state), state.published.traffic_percent)
+    if _may_divide_gate(state) and finishes_round(kind, state, gate):
+        return min(carried_share(kind, state), gate.weight or 0)
+    return gate.weight or 0
+
+
+def begins_last_round(kind: Kind, state: State, gate: Gate | None) -> bool:
+    """Return whether a gate takes the traffic from stable's last replicas, so that they can stop."""
+    if gate is None or not _idles_stable(kind, state, gate):
+        return False
+    published = without_diversion(state).published
+    return published.step == gate.base_step and published.traffic_percent >= carried_share(kind, state)
+
+
+def _idles_stable(kind: Kind, state: State, gate: Gate) -> bool:
+    return gate.weight == 100 and _may_divide_gate(state) and 0 < carried_share(kind, state) < 100
+
+
+def _may_divide_gate(state: State) -> bool:
+    # Under Manual proof, a second gate would need a second merge. A rollback has no soak to wait for.
+    return state.accepted.parsed_policy.proof is Proof.CLUSTER and not gates.targets_former_stable(state)
+
+
+def is_controller_surging(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether all of stable's workers still serve during the controller's own rolling update."""
+    state = builder.state
+    stable = builder.history.get(state.stable)
+    if inputs.kind.splits or not builder.rolling_out or stable is None:
+        return False
+    counts = inputs.kind.written_counts(state.accepted.controls)
+    ready = inputs.observation.serving_replicas.get(state.stable, {})
+    workers = [name for name, role in inputs.kind.roles(stable.text).items() if role != "router"]
+    return bool(workers) and all(name in counts and ready.get(name, 0) >= counts[name] for name in workers)
+
+
+def find_room_use(kind: Kind, history: History, state: State, gate: Gate) -> RoomUse:
+    replaced = count_replaced(kind, history, state, gate)
+    has_own_object = strategy_traits(kind).object_per_revision
+    is_one_commit = has_own_object and gate.partition is not None
+    return RoomUse(
+        replaced=replaced,
+        leaves_gap=bool(replaced) and not is_one_commit,
+        adds_pods=gate.partition is not None and (has_own_object or not kind.splits) and not replaced,
+    )
+
+
+def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None) -> Thresholds:
+    """Count the running replicas that a gate lets stop before their successors have a node."""
+    if gate is None or state.offered is None or gates.targets_former_stable(state):
+        return {}
+    state = without_diversion(state)
+    counts = kind.counts(state.accepted.controls)
+    before = {**counts, **_stable_replicas(kind, state)}
+    if begins_last_round(kind, state, gate):
+        replaced = dict(state.partition or {})
+    elif strategy_traits(kind).object_per_revision:
+        missing = {**counts, **(state.partition or {})}
+        replaced = {
+            name: min(before[name], missing[name]) - kept
+            for name, kept in _stable_replicas_after(kind, history, state, gate).items()
+            if name in counts
+        }
+    elif not kind.splits:
+        if gate.partition is None:
+            return {}
+        texts = history[state.candidate or state.stable].text, history[gate.revision].text
+        replaced = dict(kind.count_stopped_first(*texts, state.accepted.controls))
+    else:
+        scopes = kind.ordinal_scopes(state.accepted.controls)
+        if state.phase is RolloutPhase.REPLACING:  # the former candidate's pods restart too
+            before = dict(counts)
+        replaced = {
+            name: min(before[name] - kept, scopes[name].max_unavailable)
+            for name, kept in (gate.partition or {}).items()
+            if name in scopes and name in before
+        }
+    return {name: count for name, count in replaced.items() if count > 0}
+
+
+def _stable_replicas_after(kind: Kind, history: History, state: State, gate: Gate) -> Thresholds:
+    if gate.partition is None:
+        return gate.stable_replicas or {}
+    if sizing.is_unrouted(kind, state):
+        confirmed = sizing.with_confirmed_split(kind, history, state)
+        return sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition)
+    return sizing.stable_replicas_beside(kind, history, state, gate.partition)
+
+
+def _has_unused_room(kind: Kind, state: State) -> bool:
+    """Return whether both revisions together have fewer replicas than the workload."""
+    return is_lower(_stable_replicas(kind, state), state.partition or {})
+
+
+def _has_begun(kind: Kind, state: State, step: str) -> bool:
+    """Return whether a step is the published one, or has got some of its replicas already."""
+    if step == state.published.step:
+        return True
+    reached = _step_partitions(kind, state).get(state.published.step or "", _partitioned_counts(kind, state))
+    return is_lower(state.partition or {}, reached)
+
+
+def _step_partitions(kind: Kind, state: State) -> Mapping[str, Thresholds]:
+    minimums = kind.guarantees(state.accepted.controls).min_replicas
+    bounds = ReplicaBounds(_partitioned_counts(kind, state), {}, min_candidate=minimums)
+    return gates.step_partitions(kind, state, bounds)
+
+
+def _partitioned_counts(kind: Kind, state: State) -> dict[str, int]:
+    counts = kind.counts(state.accepted.controls)
+    return {name: count for name, count in counts.items() if name in (state.partition or {})}
+
+
+def _stable_replicas(kind: Kind, state: State) -> dict[str, int]:
+    if strategy_traits(kind).object_per_revision:
+        return graphs.replicas_of(state, state.stable)
+    return dict(state.partition or {})

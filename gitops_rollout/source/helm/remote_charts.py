@@ -1,0 +1,129 @@
+"""Provide remote charts: only from allowed repositories, fetched once, and with their recorded content.
+
+The output branch records the digest of each version when it is first used, so the cache stays disposable.
+
+Problem codes: HELM_REMOTE, HELM_DIGEST, HELM_FAILED.
+"""
+
+import hashlib
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from gitops_rollout.api.settings.settings import ChartRepository, SourceSettings
+from gitops_rollout.cache.content_cache import Cache
+from gitops_rollout.source.helm.archives import Budget, unpack
+from gitops_rollout.source.helm.pull import pull_chart
+from gitops_rollout.source.helm.release import NotRendered, RemoteChart
+from gitops_rollout.source.helm.runner import HelmRunner
+
+RECORD_FILE = ".charts"
+_PAUSE_AFTER_TIMEOUT = 5
+"""In timeouts. A registry that hangs must not slow down every pass, and with it every rollback."""
+
+
+class Digests(NamedTuple):
+    archive: str
+    manifest: str = ""
+    """Only in an OCI registry. It can change when the same archive is pushed again."""
+
+
+@dataclass(frozen=True, slots=True)
+class ChartAccess:
+    """The places from which a pipeline may take charts and values."""
+
+    source: SourceSettings | None = None
+    repositories: tuple[ChartRepository, ...] = ()
+    recorded: Mapping[str, Digests] = field(default_factory=dict)
+    """The digests on the output branch, by chart and version."""
+
+    def find_repository(self, chart: RemoteChart) -> ChartRepository:
+        """Return the most specific entry that allows a chart. Raises NotRendered."""
+        allowing = [entry for entry in self.repositories if f"{chart.url}/".startswith(f"{entry.url}/")]
+        if not allowing:
+            message = (
+                f"the chart {chart.name} is not fetched, because no setting allows it. Add "
+                f"`chartRepositories: [{{url: {chart.repository}}}]` to the pipeline's settings"
+            )
+            raise NotRendered("HELM_REMOTE", message, is_transient=True)
+        return max(allowing, key=lambda entry: len(entry.url))
+
+
+@dataclass(frozen=True, slots=True)
+class RemoteCharts:
+    """The remote charts of one read of the source. Every method raises NotRendered."""
+
+    access: ChartAccess
+    helm: HelmRunner | None
+    cache: Cache
+    used: dict[str, Digests] = field(default_factory=dict)
+    _failures: dict[RemoteChart, NotRendered] = field(default_factory=dict)
+
+    def read_digests(self, chart: RemoteChart) -> Digests:
+        if str(chart) not in self.used:
+            self.read_archive(chart)
+        return self.used[str(chart)]
+
+    def read_archive(self, chart: RemoteChart) -> bytes:
+        repository = self.access.find_repository(chart)
+        expected = self.used.get(str(chart)) or self.access.recorded.get(str(chart))
+        key = f"remote-{_digest(str(chart).encode())}"
+        manifest, _, archive = (self.cache.get(key) or b"").partition(b"\n")
+        found = Digests(_digest(archive), manifest.decode())
+        if not archive or (expected and expected.archive != found.archive):
+            archive, found = self._fetch_once(chart, repository, expected)
+            self.cache.put(key, found.manifest.encode() + b"\n" + archive)
+        self.used[str(chart)] = expected or found
+        return archive
+
+    def _fetch_once(
+        self, chart: RemoteChart, repository: ChartRepository, expected: Digests | None
+    ) -> tuple[bytes, Digests]:
+        if chart in self._failures:
+            raise self._failures[chart]
+        try:
+            archive, manifest = self._pull(chart, repository)
+            _check_content(chart, archive, expected)
+        except NotRendered as error:
+            error.is_transient = True
+            self._failures[chart] = error
+            raise
+        return archive, Digests(_digest(archive), manifest)
+
+    def _pull(self, chart: RemoteChart, repository: ChartRepository) -> tuple[bytes, str]:
+        if self.helm is None:
+            raise NotRendered(
+                "HELM_MISSING", "helm is needed to fetch this chart; install it, or name it in the settings"
+            )
+        host = urlsplit(chart.url).netloc
+        key = f"timeout-{_digest(host.encode())}"
+        pause = _PAUSE_AFTER_TIMEOUT * self.helm.timeout
+        if 0 <= time.time() - float(self.cache.get(key) or 0) < pause:
+            raise NotRendered(
+                "HELM_FAILED", f"{host} has timed out, so {chart} is tried again within {pause:g} s"
+            )
+        started = time.time()
+        try:
+            return pull_chart(self.helm, chart, repository)
+        except NotRendered:
+            # helm has shorter time limits of its own.
+            if time.time() - started > self.helm.timeout / 3:
+                self.cache.put(key, str(time.time()).encode())
+            raise
+
+
+def _check_content(chart: RemoteChart, archive: bytes, expected: Digests | None) -> None:
+    if expected and expected.archive != _digest(archive):
+        message = (
+            f"{chart} has other content than when it was first used ({_digest(archive)[:19]} instead of "
+            f"{expected.archive[:19]}). Use another version or, if you trust the new content, remove its "
+            f"entry from {RECORD_FILE} on the output branch"
+        )
+        raise NotRendered("HELM_DIGEST", message)
+    unpack(archive, chart.url, Budget(), 0)  # a proxy's error page must not be recorded as the chart
+
+
+def _digest(content: bytes) -> str:
+    return f"sha256:{hashlib.sha256(content).hexdigest()}"

@@ -1,0 +1,120 @@
+"""Apply the Flux `postBuild` that a kustomization states in an annotation to the output of its build."""
+
+import posixpath
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Literal
+
+from pydantic import Field, ValidationError
+
+from gitops_rollout.api.base_model import DocumentModel
+from gitops_rollout.api.json_values import at, mapping, text
+from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.validation import validation_problems
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.load import Document, Limits
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt, mark_for_flux
+from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, load_values
+
+POST_BUILD = "gitops-rollout.io/post-build"
+
+
+class _Reference(DocumentModel):
+    kind: Literal["ConfigMap", "Secret"]
+    name: str
+    optional: bool = False
+    file: str = ""
+    """Its manifest; empty if only the cluster has it."""
+
+    def locate(self, folder: str) -> str:
+        return posixpath.normpath(posixpath.join(folder, self.file)).lstrip("/")
+
+
+class _PostBuild(DocumentModel):
+    substitute: dict[str, str] = Field(default={})
+    substitute_from: list[_Reference] = Field(default=[])
+    substitute_strategy: Literal["WithVariables", "Always"] = "WithVariables"
+
+
+def has_post_build(kustomization: Kustomization) -> bool:
+    return at(kustomization.value, "metadata", "annotations", POST_BUILD) is not None
+
+
+def list_variable_files(kustomization: Kustomization) -> list[str]:
+    """Raises NotBuilt."""
+    references = _parse(kustomization).substitute_from if has_post_build(kustomization) else ()
+    return [reference.locate(kustomization.folder) for reference in references if reference.file]
+
+
+def read_variables(
+    kustomization: Kustomization, read: Callable[[str], bytes], limits: Limits
+) -> Variables | None:
+    """Return the variables of a build; None if it substitutes nothing. Raises NotBuilt."""
+    if not has_post_build(kustomization):
+        return None
+    post_build = _parse(kustomization)
+    if not (
+        post_build.substitute or post_build.substitute_from or post_build.substitute_strategy == "Always"
+    ):
+        return None
+    in_git = [reference for reference in post_build.substitute_from if reference.file]
+    values: dict[str, str | None] = {}
+    for reference in in_git:
+        values |= _read_values(reference, read(reference.locate(kustomization.folder)), limits)
+    return Variables(values | post_build.substitute, is_complete=in_git == post_build.substitute_from)
+
+
+def substitute_document(document: Document, file: str, variables: Variables, limits: Limits) -> Document:
+    """Substitute in the YAML text, as Flux does, so that a variable can be a number. Raises NotBuilt."""
+    value = mapping(document.value)
+    if (
+        not has_expressions(value)
+        or is_exempt(value)
+        or is_encrypted(value)
+        or value.get("apiVersion") == API_VERSION
+    ):
+        return document
+    content, remaining = variables.substitute(emit(value))
+    result = mapping(load_single_or_none(content.encode(), limits))
+    if not result:
+        raise post_build_error(f"with these variables, a {value.get('kind')} in {file} is not valid YAML")
+    result = mark_for_flux(result, remaining)
+    return replace(document, value=result, raw=emit(result).encode())
+
+
+def post_build_error(message: str) -> NotBuilt:
+    return NotBuilt("KUSTOMIZE_FAILED", f"{POST_BUILD}: {message}", "metadata.annotations")
+
+
+def _parse(kustomization: Kustomization) -> _PostBuild:
+    written = text(at(kustomization.value, "metadata", "annotations", POST_BUILD))
+    value = load_single_or_none(written.encode(), Limits())
+    if not isinstance(value, dict):
+        raise post_build_error("write Flux's postBuild as a string of YAML, after `|`")
+    try:
+        return _PostBuild.model_validate({name: field for name, field in value.items() if field is not None})
+    except ValidationError as error:
+        problem, *_ = validation_problems(_PostBuild, error, "KUSTOMIZE_FAILED")
+        raise post_build_error(f"{problem.path}: {problem.message}") from None
+
+
+def _read_values(reference: _Reference, raw: bytes, limits: Limits) -> dict[str, str | None]:
+    try:
+        manifests = [mapping(value) for value in load_values(raw, limits)]
+    except NotBuilt as error:
+        raise post_build_error(f"{reference.file}: {error}") from None
+    for manifest in manifests:
+        if (manifest.get("kind"), at(manifest, "metadata", "name")) != (reference.kind, reference.name):
+            continue
+        is_secret = reference.kind == "Secret" or is_encrypted(manifest)
+        data = mapping(manifest.get("data")) | mapping(manifest.get("stringData"))
+        # A ConfigMap may itself be applied with variables.
+        return {
+            name: value if isinstance(value, str) and not (is_secret or has_expressions(value)) else None
+            for name, value in data.items()
+        }
+    raise post_build_error(
+        f"{reference.file} has no {reference.kind} {reference.name}; correct or remove `file`"
+    )
