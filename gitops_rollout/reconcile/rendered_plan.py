@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from gitops_rollout.api.impact import Impact, Verdict
+from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
@@ -29,6 +30,7 @@ from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import Fence, State
 from gitops_rollout.rollout.state.origin import as_requested
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import folder_digest, highest_seq
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
@@ -108,6 +110,8 @@ def render_plan(
         plan = stamp_plan(
             replace(plan, state=record_profile(kind, plan.state)), last_seq + 1, *commit_and_time
         )
+        if published is not None and _leaves_no_trace(published.file.state, plan.state):
+            context = replace(context, stale_paths=frozenset(before))
         files = render_workload_folder(context, plan.state, plan.approved, plan.history)
         summary = summarize_transition(
             published, plan.state, all_at_once=not kind.under(plan.state.strategy).splits
@@ -239,3 +243,15 @@ def _with_relabelled_components(impact: Impact, kind: Kind, new: Spec, moving: C
     )
     warnings = (*impact.warnings, Problem(code="RELABELLED", message=message))
     return replace(impact, components=components, warnings=warnings)
+
+
+def _leaves_no_trace(before: State, after: State) -> bool:
+    """Return whether an abort ends that may have changed only the candidate's own object, which now goes.
+
+    The remaining objects then get this commit's number. By that number, a pass notices a restored backup,
+    which would otherwise resume the rollout without a merge.
+    """
+    has_ended = before.phase is RolloutPhase.ROLLING_BACK and after.candidate is None
+    if not has_ended or before.rejected is None or not before.graphs:
+        return False
+    return any(step.gate is not GateMode.MERGE for step in before.accepted.parsed_policy.steps)

@@ -69,6 +69,7 @@ from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import live_ordinals
+from gitops_rollout.rollout.strategies.ordinals import pacing
 from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
 from gitops_rollout.rollout.traffic import pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.transitions import required_facts
@@ -357,6 +358,8 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         builder = builder.note(objection.code, objection.message)
     gate_timing = timing.gate_timing(inputs, builder, gate)
     missing = advance.missing_facts(inputs, builder, gate)
+    # Room is checked throughout a drain, so that replicas which must stay get their traffic back at once.
+    is_ready = gate_timing.may_open and all(fact.type is FactType.DRAINED for fact in missing)
     return Plan(
         state=state,
         approved=builder.approved,
@@ -382,7 +385,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
-        room=_find_room_use(inputs, builder, gate if gate_timing.may_open and not missing else None),
+        room=_find_room_use(inputs, builder, gate if is_ready else None),
     )
 
 
@@ -395,6 +398,8 @@ def _find_room_use(inputs: PlanInput, builder: PlanBuilder, ready_gate: Gate | N
             unattended.Authority.AUTO_MERGE
         )
         room = replace(room, adds_pods=room.adds_pods and merges, merges_itself=merges)
+    if room == NO_ROOM_USE:
+        room = RoomUse(replaced=pacing.count_next_stops(inputs, builder))
     is_surging = rounds.is_controller_surging(inputs, builder)
     is_replacing = builder.rolling_out and not inputs.kind.splits and not is_surging
     has_given_up = is_replacing or rounds.has_given_up_capacity(inputs.kind, state)

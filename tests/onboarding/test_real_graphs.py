@@ -14,8 +14,6 @@ from tests.shared import shared
 
 GATEWAY = ["--gateway", "gateways/edge", "--gateway-implementation", "istio"]
 MODES = [None, Dynamo.MANAGED, Dynamo.LWS, Dynamo.GROVE] if LONG else [Dynamo.GROVE]
-SHRUNK_BY_ITS_PLANNER = "sglang-disagg-planner"
-"""Its abort under Manual proof overloads stable. tests/simulate/test_planners.py has the strict xfail."""
 
 
 def read_graphs():
@@ -51,8 +49,6 @@ def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode, options, 
         for proof in ("Manual", "Cluster"):
             policy["spec"]["proof"] = proof
             findings = finish_and_abort(graphs[workload["namespace"]], policy, mode)
-            if proof == "Manual" and workload["name"] == SHRUNK_BY_ITS_PLANNER:
-                assert findings.pop("components-cover-traffic-share", None), "remove this exemption"
             if findings:
                 failures[workload["namespace"], proof] = findings
     assert failures == {}

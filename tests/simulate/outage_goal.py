@@ -41,6 +41,8 @@ _HOURS = 60
 _NOT_COUNTED = (Excuse.AWAITS_MERGE, Excuse.HEADER_STEP, Excuse.SYNC_BEHIND, Excuse.MAKING_ROOM)
 """These waits do not depend on the workload's rounds. `capacity-is-kept` limits each of them."""
 _STARVATION = timedelta(hours=3)
+_UNWATCHED = timedelta(hours=8)
+"""After this long, a person aborts a Manual rollout whose pods are pending while capacity is missing."""
 _FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},{FAULT_GROUPS['nodes']}")
 _FLEET_FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},node-drains")
 """The faults of the further workloads. Those of the pool are drawn once."""
@@ -225,10 +227,15 @@ def judge(member, fleet, outcome):
         failures.append(f"a good revision is rejected: {rejections[0]}")
     outcome.totals["workloads updated"] += member.is_updated
     # Under `parking`, Kthena may never have recorded stable's revision. The status names the remedy.
-    is_held = world.faults or observe_world(world).stable_history_lost
+    is_held = world.faults or observe_world(world).stable_history_lost or _is_refused(world.written_policy)
     if not (member.has_ended or is_held or fleet.violations or _lacks_room(member)):
         failures.append(f"the rollout does not end: {member.simulation._unfinished()}")
     outcome.failures += [f"{member.key.name}: {failure}" for failure in failures]
+
+
+def _is_refused(policy):
+    """Return whether it routes autoscaled steps without a cluster, so that its first gate never opens."""
+    return policy.proof == "Manual" and policy.replicas_from == "Cluster" and policy.gateway is not None
 
 
 def _lacks_room(member):
@@ -251,6 +258,19 @@ def _is_starved(fleet):
     )
 
 
+def _watch(fleet):
+    """Act as the person whom Manual proof relies on, and return whether the run is over."""
+    is_short = any(member.world.meter.capacity < 1 for member in fleet.members)
+    if is_short and fleet.now - fleet.loaded_at > _UNWATCHED:
+        for member in fleet.members:
+            scheduler = member.world.scheduler
+            if scheduler.pending and not scheduler.takes_turns and not member.is_aborted:
+                member.is_aborted = True
+                abort = partial(member.simulation.actors._ordered, Command.ABORT)
+                member.simulation.disruptions.schedule(_MINUTE, "command", abort)
+    return fleet.violations or _is_starved(fleet)
+
+
 def run_seed(seed, *, trace=False):
     outcome = Outcome(seed)
     started = time.process_time()
@@ -258,7 +278,7 @@ def run_seed(seed, *, trace=False):
     with patch.object(publisher, "offered_impact", lambda *_: None):
         fleet = draw_fleet(seed)
         spare = fleet.pool.free
-        fleet.run(_HOURS, until=lambda: fleet.violations or _is_starved(fleet))
+        fleet.run(_HOURS, until=partial(_watch, fleet))
     for member in fleet.members:
         judge(member, fleet, outcome)
     outcome.totals["CPU seconds"] = time.process_time() - started

@@ -55,9 +55,6 @@ def test_restored_backup_does_not_resume_an_aborted_rollout():
         assert world.snapshot.state.published.traffic_percent <= before.published.traffic_percent, moment.tick
 
 
-@pytest.mark.xfail(
-    strict=True, reason="an abort before the first change of the route leaves no trace in the cluster"
-)
 def test_backup_of_the_approving_merge_does_not_resume_an_aborted_rollout():
     moment = next(world for world in sweep.moments("init-once") if world.snapshot.head.has_merged_gate)
     stable = moment.snapshot.state.stable

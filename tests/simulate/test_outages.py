@@ -178,7 +178,6 @@ def test_idle_replicas_return_to_stable_if_nobody_merges_the_newer_revision():
     assert member.world.users.open_gates()
 
 
-@pytest.mark.xfail(strict=True, reason="they wait for the merge for up to timeouts.progress")
 def test_replicas_are_not_idle_while_a_newer_revision_in_place_is_reviewed():
     fleet, _ = commit_during_a_step_in_place()
     fleet.run(hours=0.5)
@@ -225,13 +224,53 @@ def test_an_outsider_is_excused_only_if_it_came_after_the_pod_stopped():
     assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
 
 
-@pytest.mark.xfail(strict=True, reason="the controller takes the later rounds of a step by itself")
 def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     fleet = Fleet([build_source("chat", "serving", 2, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
     fleet.run(hours=0.3)
     fleet.pool.queue_foreign_pod(fleet.now, HOUR)
     fleet.run(hours=1)
-    assert fleet.violations == []
+    (member,) = fleet.members
+    assert (fleet.violations, member.world.meter.capacity, member.is_updated) == ([], 1, False)
+    member.review_time = 24 * HOUR
+    fleet.pool.free += 1
+    fleet.run(hours=3)
+    assert member.is_updated
+    assert_loses_only(fleet, member, loads=2)
+
+
+def start_routed_in_place(replicas, **fields):
+    policy = {name: yaml.safe_load(ROUTED)["spec"][name] for name in ("gateway", "adopt")}
+    fleet = Fleet([build_source("chat", "serving", replicas, policy | fields)], GpuPool(0))
+    return fleet, fleet.members[0]
+
+
+@pytest.mark.parametrize("steps", [["100%"], ["50%", "100%"]], ids=len)
+def test_traffic_follows_each_round_of_a_step_in_place(steps):
+    fleet, member = start_routed_in_place(4, proof="Cluster", steps=steps, soak="1h")
+    started = fleet.now
+    fleet.run(hours=12)
+    published = [snapshot.state.published for snapshot in member.snapshots if snapshot.state.candidate]
+    rounds = list(dict.fromkeys((each.partition, each.traffic_percent) for each in published))
+    assert rounds == [(3, 0), (3, 25), (2, 25), (2, 50), (1, 50), (1, 75), (1, 100), (0, 100)]
+    assert (fleet.violations, member.is_updated, member.world.meter.lowest) == ([], True, 0.75)
+    assert sum(snapshot.description.startswith("merges") for snapshot in member.snapshots) == len(steps)
+    assert (fleet.now - started - 4 * LOAD_TIME) // HOUR == len(steps), "each step soaks once"
+
+
+def test_a_freeze_stops_a_step_in_place_between_its_rounds():
+    fleet, member = start_routed_in_place(4, proof="Cluster", steps=["100%"])
+    member.simulation.disruptions.freeze(20 * MINUTE, 3 * HOUR)
+    fleet.run(hours=3)
+    assert member.world.snapshot.state.published.weight == 25
+    assert_loses_only(fleet, member, loads=1)
+
+
+def test_autoscaled_steps_get_no_route_without_a_cluster():
+    fleet, member = start_routed_in_place(2, proof="Manual", replicasFrom="Cluster", steps=["25%", "100%"])
+    fleet.run(hours=1)
+    assert_loses_only(fleet, member, loads=0)
+    assert member.world.snapshot.state.candidate is None
+    assert "name a cluster" in member.world.services[0].last_rendered.plan.hold.remedy
 
 
 def test_the_meter_counts_a_downtime_as_one_load():
@@ -277,29 +316,13 @@ FOUND_FAULTS = {
     "a newer commit under a hold left the replicas updated in place idle under Manual proof": 80391,
     "a return did not report that the candidate had lost its last pod": 80988,
     "a revision that was committed with zero replicas failed its progress deadline": 100069,
+    "an edit of the policy restarted the wait of cleanup: Deadline": 70892,
+    "stable's last replica drained to the end, although its GPU was already wanted": 100048,
+    "an unknown field of a Deployment's spec was rolled out": 100091,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
 
 @pytest.mark.parametrize("seed", sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values()}))
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
-    assert run_seed(seed).failures == []
-
-
-KNOWN_FAULTS = {
-    "an edit of the policy restarts the wait of cleanup: Deadline": 70892,
-    "without a cluster, an autoscaled step in place that rounds to no group gets traffic": 80140,
-    "a step in place of several rounds keeps the replicas of its first round without traffic": 80205,
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "seed",
-    [
-        pytest.param(seed, marks=pytest.mark.xfail(strict=True, reason=reason))
-        for reason, seed in KNOWN_FAULTS.items()
-    ],
-)
-def test_rare_combinations_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []

@@ -119,9 +119,6 @@ def test_abort_after_stable_has_stopped_restores_what_it_last_needed(has_adapter
     assert count_workers(abort.world.snapshot, stable) == 6
 
 
-@pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="without a cluster, stable's lost workers are unknown"
-)
 def test_abort_under_manual_proof_waits_for_the_workers_that_stable_has_lost():
     simulation = begin(planned_source(2, PARALLEL))
     stable = simulation.world.snapshot.state.stable
@@ -257,15 +254,8 @@ def test_invariants_hold_while_the_load_changes(name, seed):
     assert [(found.invariant.id, found.description) for found in violations] == []
 
 
-ROUNDS_UP = pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="rounding keeps the total at five, so no GPU is left to surge"
-)
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("later_load", [3, pytest.param(4, marks=ROUNDS_UP)])
-@pytest.mark.sampled(1)
-def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes(later_load):
+def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes():
     simulation = run_under_changing_load(*OVERLOADED)
     world = simulation.world
     waiting = world.violations.pop()
@@ -274,7 +264,14 @@ def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes(l
     assert "waits for room" in waiting.description
 
     candidate = world.snapshot.state.candidate
+    # Stable needs four workers for 80% of this load, and the candidate has the fifth. None may stop.
     simulation.unfinished_reason = ""
-    world.set_load(later_load)
+    world.set_load(4)
+    list(simulation._calm())
+    assert (world.scheduler.pool.free, world.meter.capacity) == (0, 1)
+    assert (world.snapshot.state.lacks_room, world.violations) == (True, [])
+
+    simulation.unfinished_reason = ""
+    world.set_load(3)
     list(simulation._calm())
     assert_ends_on(simulation, candidate)

@@ -85,8 +85,5 @@ def test_a_late_return_in_place_sends_no_traffic_to_a_pending_replica(replicas):
     assert "requests-find-pods" not in outgrow_the_cluster("in place", replicas - 2, replicas)
 
 
-@pytest.mark.xfail(
-    strict=True, reason="a partition that protects a ready replica also protects the pending one"
-)
 def test_a_late_return_in_place_keeps_its_capacity():
     assert not outgrow_the_cluster("in place", 2, 4)

@@ -78,7 +78,7 @@ def _check_targets(
         for name, live in counts.get(graph.name, {}).items():
             record = state.planned[graph.name][name]
             target = record.target
-            if target is None or target == live.replicas:
+            if target is None or record.is_met_by(live.replicas):
                 continue
             finding = Finding(
                 Answer.NO,

@@ -132,10 +132,14 @@ def _check_update_limits(document: _Document) -> Iterator[Problem]:
 
 
 def _check_spelling(document: _Document) -> Iterator[Problem]:
-    """Refuse an unknown field that is one slip from a known one. Others may be from a newer Kubernetes."""
+    """Refuse an unknown field that is one slip from a known one, or directly in `spec`.
+
+    Any other may be from a newer Kubernetes, which adds fields to pods in most releases.
+    """
     for path, known in _find_misspelt(document.value.get("spec"), manifest.SPEC, "spec"):
         if strip_indices(path) not in document.known_fields:
-            yield webhook_problem(path, "UNKNOWN_FIELD", f"unknown field; write {known}")
+            remedy = f"write {known}" if known else "remove it, or list it in the setting knownFields"
+            yield webhook_problem(path, "UNKNOWN_FIELD", f"unknown field; {remedy}")
 
 
 def _find_misspelt(value: Json, type_: TypeRef, path: str) -> Iterator[tuple[str, str]]:
@@ -152,6 +156,8 @@ def _find_misspelt(value: Json, type_: TypeRef, path: str) -> Iterator[tuple[str
             yield from _find_misspelt(member, fields[name], f"{path}.{name}")
         elif member is not None and (intended := _find_intended(name, fields)):
             yield f"{path}.{name}", intended
+        elif member is not None and path == "spec" and name != "podReplacementPolicy":
+            yield f"{path}.{name}", ""
 
 
 def _find_intended(name: str, fields: Iterable[str]) -> str:

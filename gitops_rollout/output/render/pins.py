@@ -11,6 +11,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.autoscaling import Size, required_sizes
 from gitops_rollout.traffic.pools import owner_labels
 
+_NO_MAXIMUM = 10_000
 _ADAPTER_API_VERSION = "nvidia.com/v1alpha1"
 """The version that every Dynamo release with scaling adapters serves."""
 
@@ -47,7 +48,9 @@ def _pins(state: State) -> Iterator[tuple[str, Size]]:
     for graph in state.graphs:
         for name, record in state.planned.get(graph.name, {}).items():
             if record.pin is not None:
-                sizes.append(Size(graph.revision, graph.name, name, record.pin, pinned=True))
+                sizes.append(
+                    Size(graph.revision, graph.name, name, record.pin, pinned=True, may_exceed=record.atLeast)
+                )
     for size in sizes:
         yield _name(size.object_name, size.component), size
 
@@ -67,10 +70,17 @@ def _build_pin(key: WorkloadKey, api_version: str, name: str, size: Size) -> Obj
         "kind": key.kind if whole else ADAPTER,
         "name": scale_target_name(size.object_name, size.component),
     }
+    # Kubernetes enforces the limits before it reads any metric, so this needs no metrics server.
+    spec: Object = {"scaleTargetRef": target, "minReplicas": size.replicas, "maxReplicas": size.replicas}
+    if size.may_exceed:
+        spec["maxReplicas"] = max(size.replicas, _NO_MAXIMUM)
+        spec["behavior"] = {
+            "scaleUp": {"selectPolicy": "Disabled"},
+            "scaleDown": {"selectPolicy": "Disabled"},
+        }
     return {
         "apiVersion": API_VERSIONS[HPA],
         "kind": HPA,
         "metadata": {"name": name, "namespace": key.namespace, "labels": owner_labels(key)},
-        # Kubernetes enforces the limits before it reads any metric, so this needs no metrics server.
-        "spec": {"scaleTargetRef": target, "minReplicas": size.replicas, "maxReplicas": size.replicas},
+        "spec": spec,
     }

@@ -22,6 +22,7 @@ from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisi
 from gitops_rollout.reconcile.rules.service_discovery import follow_services
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
+from gitops_rollout.reconcile.rules.uncounted_groups import guard_uncounted_groups
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.phases.timing import SOURCE_UNREADABLE, find_unknown_policy
@@ -66,6 +67,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
         planned = guard_room(
             inputs, published.file.state, plan_with_senders(inputs, precomputed), cluster, plan_with_senders
         )
+        planned = guard_uncounted_groups(inputs, planned, cluster, plan_with_senders)
         # Without a valid spec only new gates wait. `gate_timing` cannot tell them from the open ones.
         unknown_policy = find_unknown_policy(inputs.desired, planned.state)
         if unread := SOURCE_UNREADABLE if source.repository_error else unknown_policy:

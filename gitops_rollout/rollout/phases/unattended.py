@@ -31,6 +31,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.ordinals.pacing import is_later_round
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import draining, model_servers, rounds, routing
 from gitops_rollout.rollout.traffic.selected_revisions import list_collected
@@ -178,7 +179,7 @@ def _follows_observation(inputs: PlanInput, builder: PlanBuilder, gate: Gate) ->
     return (
         not needs_approval
         or remainder
-        or (rounds.rounds_step_up(state, gate) and not gate.renumbered)
+        or ((rounds.rounds_step_up(state, gate) or is_later_round(state, gate)) and not gate.renumbered)
         or (not inputs.uses_pull_requests and gates.is_automatic(inputs.kind, state, gate))
         or gates.is_preapproved(inputs.kind, state, gate)
         or promotion.approves(inputs.kind, builder, gate)

@@ -61,8 +61,14 @@ class PlanBuilder:
         return self.with_state(published=replace(self.state.published, **changes))
 
     def with_partition(self, partition: Thresholds, lowest: Thresholds) -> "PlanBuilder":
-        """Set the partition, and the lowest partition that this rollout has ever published."""
-        return self.with_published(partition=encode_partition(partition), lowest=encode_partition(lowest))
+        """Set the partition, and the lowest partition that this rollout has ever published.
+
+        A new partition cancels the step's remaining rounds, which were approved from the old one.
+        """
+        goal = self.state.published.goal if partition == self.state.partition else None
+        return self.with_published(
+            partition=encode_partition(partition), lowest=encode_partition(lowest), goal=goal
+        )
 
     def with_current_sizes(self) -> "PlanBuilder":
         """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""

@@ -79,6 +79,7 @@ class PublishedChanges(TypedDict, total=False):
     awaitsPods: bool
     diverted: int
     groups: int
+    goal: dict[str, int] | None
 
 
 class PostponementChanges(TypedDict, total=False):

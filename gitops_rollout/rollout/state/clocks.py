@@ -14,7 +14,7 @@ The clocks are timestamps in the rollout file:
 
 `start_clocks` sets `traffic` and `progress`, and clears `proven` at a new step. A commit that only records an
 observation restarts neither of the two. Under Manual proof, and in files of earlier releases, both are
-missing.
+missing, except that `progress` carries the wait of `cleanup: Deadline` across an edit of the policy.
 
 Waiting for a merge has no deadline. But a gate that is older than the progress deadline shows
 `ProgressDeadlineExceeded` while the API server or Prometheus is unreachable.
@@ -70,6 +70,8 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
     # No rollout is being observed, so drop the health record and the clocks that only observation needs.
     if builder.policy.proof is not Proof.CLUSTER or not (state.candidate or state.offered):
         kept = Since(since.changed, since.proven, since.drain, unsynced=since.unsynced, began=since.began)
+        if before.cleans_up_at_deadline and _changes_only_policy(before, state):
+            kept = replace(kept, progress=min(last_progress(before), stamp))
         return builder.with_state(since=kept, health=None)
     new_step = _begins_step(before, builder)
     if state.published != before.published or new_step:
@@ -92,6 +94,11 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
         else min(traffic_changed(state), stamp),
     )
     return builder.with_state(since=since, health=_carry_health(before, state, stamp, new_step=new_step))
+
+
+def _changes_only_policy(before: State, after: State) -> bool:
+    is_edited = before.accepted.policy != after.accepted.policy and not _is_scaled(before, after)
+    return is_edited and replace(after, accepted=before.accepted) == before
 
 
 def _begins_step(before: State, builder: PlanBuilder) -> bool:

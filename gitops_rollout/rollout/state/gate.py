@@ -89,6 +89,13 @@ class Gate:
     """The replicas that stable keeps under the parallel strategy. The service scales it after the merge."""
     renumbered: Thresholds = field(default_factory=dict)
     """The replicas of stable that restart too, because the live ordinals have gaps. Not part of `effect`."""
+    goal: Thresholds | None = None
+    """The step's own partition, if this is a round in place and others follow. Not part of `effect`."""
+
+    @property
+    def undivided(self) -> "Gate":
+        """Return the gate that takes all rounds of the step at once."""
+        return self if self.goal is None else replace(self, partition=self.goal, goal=None)
 
     @property
     def base_step(self) -> str:

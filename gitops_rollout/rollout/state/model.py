@@ -160,6 +160,8 @@ class Published:
     """The part of a weight of 100 that no step has given the candidate, but only a stable without pods."""
     groups: int = 0
     """The groups that a partition in percent divides, as last seen. 0 in a step that 0.2.0 took."""
+    goal: dict[str, int] | None = None
+    """The approved partition of a step in place that has rounds left."""
 
     @property
     def has_traffic(self) -> bool:

@@ -22,6 +22,12 @@ class PlannedCount:
     """The live count that the rollout's total accounts for."""
     raisedAt: int | None = None  # noqa: N815  # a key of the rollout file
     """The candidate's weight when the planner last asked for more replicas."""
+    atLeast: bool = False  # noqa: N815
+    """Whether `target` is only a minimum, because it was chosen without knowing the live count."""
+
+    def is_met_by(self, replicas: int) -> bool:
+        """Return whether a live count satisfies `target`."""
+        return self.target is None or replicas == self.target or (self.atLeast and replicas > self.target)
 
     @property
     def is_settled(self) -> bool:

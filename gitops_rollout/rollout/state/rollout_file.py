@@ -118,7 +118,7 @@ _OPTIONAL_NESTED_FIELDS = {
         "clearSeconds",
         "idle",
     ),
-    "published": ("emptied", "failing", "awaitsPods", "diverted", "groups"),
+    "published": ("emptied", "failing", "awaitsPods", "diverted", "groups", "goal"),
     "routed": ("removed", "services"),
     "withdraw": ("unlisted",),
     "postponed": ("shortage",),
@@ -157,10 +157,16 @@ def as_json(value: State | Approval) -> Object:
             _omit_empty(mapping(each), ("registration", "joining")) for each in sequence(routed["services"])
         ]
         result["routed"] = _omit_empty({**routed, **pools, "services": services}, ("replaced",))
+    if planned := mapping(result.get("planned")):
+        result["planned"] = {name: _stored_counts(mapping(records)) for name, records in planned.items()}
     for name, optional in _OPTIONAL_NESTED_FIELDS.items():
         if member := mapping(result.get(name)):
             result[name] = _omit_empty(member, optional)
     return result
+
+
+def _stored_counts(records: Object) -> Object:
+    return {name: _omit_empty(mapping(record), ("atLeast",)) for name, record in records.items()}
 
 
 def _stored_pool(pool: Object) -> Object:

@@ -45,6 +45,8 @@ class Size:
     replicas: int
     pinned: bool
     """True for a pin, and False for a floor."""
+    may_exceed: bool = False
+    """Whether a pin leaves a higher count alone."""
 
 
 def autoscaled_components(kind: Kind, history: History, state: State) -> frozenset[str]:

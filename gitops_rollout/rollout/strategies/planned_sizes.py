@@ -178,7 +178,7 @@ class _GraphSizer:
         target = full_size if is_stopped else record.target
         if target is not None and self._has_reached(name, record, target):
             target = None
-        return PlannedCount(record.count, record.adapter, target)
+        return PlannedCount(record.count, record.adapter, target, atLeast=record.atLeast and bool(target))
 
     def _awaits_returning_traffic(self) -> bool:
         """Return whether this is stable in an abort, and the route may not give it all traffic yet."""
@@ -205,7 +205,7 @@ class _GraphSizer:
         live = self._live(name)
         if live is None:
             return self.builder.policy.proof is not Proof.CLUSTER and target in (record.count, record.pin)
-        return self._is_confirmed(name, record) and live.replicas == target
+        return self._is_confirmed(name, record) and replace(record, target=target).is_met_by(live.replicas)
 
     def _is_loaded(self, name: str, target: int) -> bool:
         """Return whether the workers are ready, and the route that gives them their traffic is in effect."""

@@ -1,10 +1,12 @@
 """In an abort, scale stable's workers up again if its Dynamo planner has scaled them down.
 
-Under Manual proof no step divides these workers, so only the cluster shows that stable has shrunk.
+Under Manual proof no step divides these workers, so only the cluster shows that stable has shrunk. Without
+one, stable is assumed to have kept its share of the counts in the source.
 """
 
 from dataclasses import replace
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -26,7 +28,29 @@ def restore_lost_workers(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             graph = graphs.graph_name_of(state, state.stable, name)
             record = replace(planned[graph][name], target=needed, held=True)
             planned[graph] = {**planned[graph], name: record}
+    full_size = inputs.kind.counts(state.accepted.controls)
+    for name in estimate_unseen_workers(inputs, state):
+        graph = graphs.graph_name_of(state, state.stable, name)
+        record = replace(planned[graph][name], target=full_size[name], held=True, atLeast=True)
+        planned[graph] = {**planned[graph], name: record}
     return builder.with_state(planned=planned)
+
+
+def estimate_unseen_workers(inputs: PlanInput, state: State) -> dict[str, int]:
+    """Return the likely count of each unobserved worker that stable's planner may have scaled down."""
+    if not state.has_route or state.accepted.parsed_policy.proof is Proof.CLUSTER:
+        return {}
+    full_size = inputs.kind.counts(state.accepted.controls)
+    divided = graphs.replicas_of(state, state.stable)
+    counts = {}
+    for graph in graphs.graphs_of(state, state.stable):
+        live = inputs.observation.planned_counts.get(graph.name, {})
+        for name, record in state.planned.get(graph.name, {}).items():
+            size = full_size.get(name, 0)
+            kept = max(1, size - size * state.published.traffic_percent // 100)
+            if name not in divided and name not in live and record.count is None and kept < size:
+                counts[name] = kept
+    return counts
 
 
 def count_undivided_workers(inputs: PlanInput, state: State, revision: str | None) -> dict[str, int]:

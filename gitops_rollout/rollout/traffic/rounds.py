@@ -26,6 +26,7 @@ from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.room_use import RoomUse
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.ordinals.pacing import is_later_round
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -88,6 +89,8 @@ def finishes_round(kind: Kind, state: State, gate: Gate | None) -> bool:
 
 def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str]) -> bool:
     """Return whether a gate is part of a further round of one of the `begun` steps, whose soak lies ahead."""
+    if is_later_round(state, gate):
+        return True
     is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
     if (
         not is_limited

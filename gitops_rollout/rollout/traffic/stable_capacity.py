@@ -28,6 +28,10 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _with_partition(
             builder, {name: split.in_place_rollback_partition for name, split in splits.items()}
         )
+    if min(count_ready_beside_pending(inputs, builder).values(), default=0) > 1:
+        # Kthena replaces the pending replica first, which costs nothing. `continue_restoring` then protects
+        # the ready ones.
+        return builder
     if _may_be_replacing(inputs, builder):
         # The candidate must keep a ready replica, so the partition must protect those below it, too. Kthena
         # does not count a protected replica that is starting towards maxUnavailable, and would take down
@@ -47,7 +51,11 @@ def _protect_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Begin to return replicas to stable once the step that `restore_replicas` stopped has come to rest."""
     observation = inputs.observation
-    if not strategy_traits(inputs.kind).rolls_back_by_template or observation.is_replacing:
+    if not strategy_traits(inputs.kind).rolls_back_by_template:
+        return builder
+    if _has_replaced_pending(inputs, builder):
+        return _protect_replicas(inputs, builder)
+    if observation.is_replacing:
         return builder
     splits = routing.component_splits(inputs.kind, builder.history, builder.state)
     has_enough = observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.YES
@@ -55,6 +63,16 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     lowest = builder.state.lowest_partition or {}
     return _revert_upper_half(inputs, _with_partition(builder, lowest))
+
+
+def _has_replaced_pending(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the partition exposes all replicas of the candidate, of which none is pending now."""
+    state = builder.state
+    observation = inputs.observation
+    if state.partition != state.lowest_partition or state.candidate in observation.capacity_waits:
+        return False
+    ready = ready_units(inputs.kind, state.accepted.controls, observation, state.candidate or "")
+    return observation.is_replacing and not observation.unapplied and min(ready.values(), default=0) > 1
 
 
 def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:

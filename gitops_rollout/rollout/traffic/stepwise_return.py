@@ -26,7 +26,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import own_routes, routing
-from gitops_rollout.rollout.traffic.lost_workers import count_undivided_workers
+from gitops_rollout.rollout.traffic.lost_workers import count_undivided_workers, estimate_unseen_workers
 
 
 def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
@@ -39,7 +39,7 @@ def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
     if state.is_superseded:  # nothing has failed, so nothing is assumed
         return state.published.traffic_percent
     if strategy_traits(inputs.kind).object_per_revision:
-        kept = graphs.replicas_of(state, state.stable)
+        kept = graphs.replicas_of(state, state.stable) | estimate_unseen_workers(inputs, state)
     else:
         splits = routing.component_splits(inputs.kind, builder.history, state)
         kept = {name: split.stable for name, split in splits.items()}

@@ -71,9 +71,9 @@ class Member:
             return True
         if self._polled_at < world.snapshot.now + POLL_INTERVAL:
             return False
-        if world.loading.ready_at:
-            return True
         plan = world.services[0].last_rendered.plan
+        if world.loading.ready_at:
+            return not (plan.room.replaced and world.scheduler.pool._list_queue())
         is_held = plan.hold is not None and plan.hold.kind not in (HoldKind.FREEZE, HoldKind.WINDOW)
         return bool(due) and not (is_held or world.meter.capacity < 1 or world.scheduler.pool._list_queue())
 
@@ -223,6 +223,10 @@ class Fleet:
         if any(member.world.loading.ready_at for member in self.members):
             self.loaded_at = self.now
         self.now = max(member.world.now for member in self.members)
+        for member in self.members:
+            # The actions of the others take time, in which this member's wait goes on.
+            if member._is_idle and member.world.meter.spent and member.world.now < self.now:
+                judge_shortfall(member.world, self.now, [other.world for other in self.members])
         self._has_acted = any(acted)
         return self._has_acted or not is_planning
 

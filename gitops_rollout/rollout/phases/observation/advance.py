@@ -44,6 +44,7 @@ from gitops_rollout.rollout.state.router_state import is_router_change, is_stabl
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
+from gitops_rollout.rollout.strategies.ordinals import pacing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing, stable_capacity
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
@@ -91,6 +92,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
+        or pacing.pause_step(inputs, builder)
         or idle_replicas.reuse_last_replicas(inputs, builder, gate)
         or idle_replicas.divert_from_dead_stable(inputs, builder)
         or idle_replicas.end_stalled_round(inputs, builder)

@@ -125,7 +125,10 @@ def end_stalled_replacement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuil
     if hold is not None and hold.kind is HoldKind.CLUSTER_UNREACHABLE:
         return None
     waited = inputs.now - parse_timestamp(clocks.last_progress(state))
-    is_late = builder.policy.proof is Proof.CLUSTER and waited >= builder.limits.progress
+    # A review can take days. Only the fix of a candidate that cannot serve is worth that wait.
+    can_serve = any(inputs.observation.request_replicas(state.candidate or "").values())
+    awaits_review = can_serve and not decide_unattended(inputs, builder, gate).authorities
+    is_late = builder.policy.proof is Proof.CLUSTER and (awaits_review or waited >= builder.limits.progress)
     if not (is_late or builder.policy.suspend or (hold is not None and hold.kind in _LONG_HOLDS)):
         return None
     message = f"{state.offered} cannot start yet, so the idle replicas of {state.candidate} return to stable"

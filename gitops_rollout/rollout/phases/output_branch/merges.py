@@ -26,6 +26,7 @@ from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_router_change, manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
+from gitops_rollout.rollout.strategies.ordinals import pacing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold
@@ -57,9 +58,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     """Apply a merged or reverted gate, then any manual edits of the candidate."""
     published = inputs.published
     approval = published.file.approved
-    due = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
-    # Router policy changes are never opened as gates, so no merge can approve one.
-    due = None if is_router_change(due) else due
+    due = _find_mergeable_gate(inputs, builder, approval)
     merge = classify_merge(inputs.kind, published, builder, due)
     if merge is MergeOutcome.FRESH and due and _deleted_files_were_edited(inputs, published, due):
         merge = MergeOutcome.VOID
@@ -87,7 +86,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
         case MergeOutcome.WITHDRAWN:
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
             # Each would take the reverted step again.
-            builder = builder.revoke_approvals().drop_postponement()
+            builder = builder.revoke_approvals().drop_postponement().with_published(goal=None)
         case MergeOutcome.VOID:
             builder = builder.note(
                 "GATE_STALE",
@@ -99,6 +98,18 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     # Nor do they unless the cluster is known to honour the partition field (`kept`).
     trusted = trusted and strategy.kept(inputs.observation)
     return candidate_edits.handle_candidate_edits(inputs, published, builder, trusted=trusted)
+
+
+def _find_mergeable_gate(
+    inputs: PlanInput, builder: PlanBuilder, approval: Approval | None
+) -> gates.Gate | None:
+    due = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
+    # Router policy changes are never opened as gates, so no merge can approve one.
+    if due is None or is_router_change(due):
+        return None
+    if due.goal and approval is not None and due.undivided.matches_approval(approval):
+        return due.undivided  # it was opened before the file's format was raised
+    return due
 
 
 def _find_late_hold(inputs: PlanInput, builder: PlanBuilder, due: gates.Gate) -> str:
@@ -252,14 +263,16 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     since = replace(builder.state.since, proven=format_timestamp(inputs.now))
     builder = builder.with_state(candidate=state.offered, since=since)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
-    builder = builder.with_published(groups=live_groups.assume_groups(inputs.kind, state))
+    builder = builder.with_published(
+        groups=live_groups.assume_groups(inputs.kind, state), goal=dict(gate.goal) if gate.goal else None
+    )
     weight = strategy.weight_during(inputs.kind, builder.history, state, gate)
     if weight > (state.published.weight or 0):
         return builder.with_published(weight=weight, step=gate.step)
-    if not strategy.one_object and state.published.step == gate.step:
+    if pacing.is_later_round(state, gate) or (not strategy.one_object and state.published.step == gate.step):
         return builder  # a further round of a step whose traffic has begun to move
     bounds = replica_bounds(inputs.kind, builder.history, state)
-    reached = step_reached(inputs.kind, state, bounds, gate)
+    reached = step_reached(inputs.kind, state, bounds, gate.undivided)
     if reached is None and not strategy.one_object and manages_routers(state):
         reached = gate.step  # the first round's routers get ready only when a published step binds them
     if route_of(state).selects_pods and state.published.weight:

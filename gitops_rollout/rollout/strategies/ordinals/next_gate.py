@@ -58,6 +58,7 @@ class OrdinalGates:
         return (
             self._round_up_gate()
             or route_gates.current_traffic_gate(kind, self.history, state)
+            or self._rest_of_step_gate()
             or self._following_gate()
         )
 
@@ -80,6 +81,18 @@ class OrdinalGates:
         step = current_step(self.kind, self.state)
         partition = self.bounds.clamp(live_groups.partition_for_one_group(self.state))
         if step is None or not is_lower(partition, self.state.partition or {}):
+            return None
+        return build_step_gate(self.history, self.state, step, partition, self.bounds)
+
+    def _rest_of_step_gate(self) -> Gate | None:
+        """Return the gate for the remaining rounds of the published step."""
+        step = current_step(self.kind, self.state)
+        goal = self.state.published.goal
+        if step is None or goal is None:
+            return None
+        current = self.state.partition or {}
+        partition = lowest_partition(current, self.bounds.clamp(goal))
+        if partition == current:
             return None
         return build_step_gate(self.history, self.state, step, partition, self.bounds)
 

@@ -59,6 +59,8 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
     state = builder.state
     if state.candidate is None:
         return builder.with_state(published=Published())
+    if not builder.rolling_out:
+        builder = builder.with_published(goal=None)
     bounds = replica_bounds(inputs.kind, builder.history, state)
     current, lowest = state.partition or {}, state.lowest_partition or {}
     # A rollback changes no replicas here while it waits for stable to recover or for requests to drain.
@@ -74,6 +76,6 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
     # A newer revision is waiting to replace the candidate. Nothing moves until its first gate is merged.
     if state.phase is RolloutPhase.REPLACING:
         return builder.with_partition(current, lowest)
-    if ends_at_floor and gates.everything_approved(inputs.kind, state):
+    if ends_at_floor and state.published.goal is None and gates.everything_approved(inputs.kind, state):
         current = lowest_partition(current, bounds.lowest_allowed)
     return builder.with_partition(current, lowest_partition(lowest, current))

@@ -15,12 +15,12 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Observation
-from gitops_rollout.rollout.state.gate import Gate
+from gitops_rollout.rollout.state.gate import DRAINED, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.ordinals import partition, scaling
+from gitops_rollout.rollout.strategies.ordinals import pacing, partition, scaling
 from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
 
 
@@ -45,10 +45,12 @@ class Ordinals:
         return builder
 
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
-        return OrdinalGates(kind, history, state, land).next_gate()
+        gate = OrdinalGates(kind, history, state, land).next_gate()
+        return gate if gate is None or gate.step == DRAINED else pacing.limit_to_round(kind, state, gate)
 
     def gates_after(self, kind: Kind, history: History, state: State, first: Gate) -> list[Gate]:
-        return OrdinalGates(kind, history, state, replica_bounds(kind, history, state)).gates_after(first)
+        gates = OrdinalGates(kind, history, state, replica_bounds(kind, history, state))
+        return [pacing.limit_to_round(kind, state, gate) for gate in gates.gates_after(first.undivided)]
 
     def step_taken(self, _inputs: PlanInput, builder: PlanBuilder, _partition: Thresholds) -> PlanBuilder:
         return builder

@@ -1,0 +1,35 @@
+"""Refuse to route traffic to a step in place whose number of groups nobody can know.
+
+An autoscaled workload's partition is a percentage, which Kthena rounds to whole groups. A step may then
+update none, and its share of the requests would fail. Only the cluster shows that.
+"""
+
+from collections.abc import Callable
+
+from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state.gate import targets_former_stable
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.live_groups import assume_groups
+from gitops_rollout.rollout.state.phase import RolloutPhase
+
+_REMEDY = "name a cluster under `cluster:` in the pipeline's settings, or write replicasFrom: Source"
+_HOLD = Hold(
+    HoldKind.STABLE_NEEDED,
+    f"the number of its autoscaled groups, without which a step may get traffic but no pod: {_REMEDY}",
+    remedy=_REMEDY,
+)
+
+
+def guard_uncounted_groups(
+    inputs: PlanInput, planned: Plan, cluster: ClusterReader | None, replan: Callable[[PlanInput], Plan]
+) -> Plan:
+    """Hold the first step. A rollout that has begun goes on, and so does a rollback."""
+    state = planned.state
+    if cluster is not None or state.phase is not RolloutPhase.OFFERED or not state.has_route:
+        return planned
+    kind = inputs.kind.under(state.strategy)
+    if kind.parallel is not None or not assume_groups(kind, state) or targets_former_stable(state):
+        return planned
+    return replan(inputs.with_holds(_HOLD))
