@@ -4,7 +4,7 @@ This is an estimate: CPU, memory and the affinity between pods are left to the s
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
@@ -25,16 +25,19 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_
 
 
 @dataclass(frozen=True, slots=True)
-class _Demand:
-    """Pods with GPUs, and the names of the nodes and quotas that they draw on."""
+class _GpuPods:
+    """The pods of one template that requests GPUs, and the places where they can get them."""
 
     pods: PodSet
     gpus: Counter[str]
-    nodes: Sequence[str] | None
-    """None if no node is known to have such GPUs, as when a node pool is scaled to zero."""
+    """The request of one pod, by resource name."""
+    usable_nodes: frozenset[str]
+    has_known_nodes: bool
+    """False if no node is known to have such GPUs, as when a node pool is scaled to zero."""
+    node_pools: Sequence[Growth]
+    """The pools to which an autoscaler may add a node for these pods."""
     quotas: Sequence[str]
-    """A Volcano queue counts as one."""
-    growth: Sequence[Growth]
+    """The names of the quotas that limit these pods. A Volcano queue counts as one."""
 
 
 class FreeGpus:
@@ -42,82 +45,127 @@ class FreeGpus:
 
     def __init__(self, cluster: ClusterFacts, spec: Spec) -> None:
         listed = cluster.optional
-        nodes = listed.get("Node", ()) if "Pod" in listed else ()
         self._spec = spec
-        self._pods = [*filter(is_active, listed.get("Pod", ()))]
-        self._matcher = NodeMatcher(nodes)
-        self._queues = Queues(listed.get("Queue", ()), listed.get("PodGroup", ()), nodes)
-        self._nodes = {name_of(node): _allocatable(node) for node in nodes}
-        for pod in self._pods:
-            if (node_name := text(at(pod, "spec", "nodeName"))) in self._nodes:
-                self._nodes[node_name] -= accelerators_by_resource(pod)
-        quotas = {
+        # Without the list of pods, every GPU of a node would seem free.
+        self._nodes = listed.get("Node", ()) if "Pod" in listed else ()
+        self._active_pods = [pod for pod in listed.get("Pod", ()) if is_active(pod)]
+        self._matcher = NodeMatcher(self._nodes)
+        autoscaler_status = next(iter(listed.get("ConfigMap", ())), None)
+        self._autoscalers = NodeAutoscalers(self._nodes, listed.get("NodePool", ()), autoscaler_status)
+        self._queues = Queues(listed.get("Queue", ()), listed.get("PodGroup", ()), self._nodes)
+        self._queue = _volcano_queue(spec) if listed.get("Queue") else ""
+        self._resource_quotas = {
             f"ResourceQuota {name}": quota
             for name, quota in cluster.optional_in("ResourceQuota", spec.key.namespace).items()
         }
-        self._quotas = {name: _left_in(quota) for name, quota in quotas.items()}
-        self._queue = _volcano_queue(spec) if listed.get("Queue") else ""
-        autoscalers = NodeAutoscalers(
-            nodes, listed.get("NodePool", ()), next(iter(listed.get("ConfigMap", ())), None)
-        )
-        self._demands: list[_Demand] = []
-        for pods in list_pod_sets(spec):
-            if gpus := accelerators_by_resource(pods.template):
-                equipped = [node for node in nodes if gpus.keys() <= _allocatable(node).keys()]
-                usable = [name_of(node) for node in equipped if may_use(pods.template, node)]
-                limiting = [
-                    name
-                    for name, quota in quotas.items()
-                    if gpus.keys() & self._quotas[name].keys() and is_in_scope(quota, pods.template)
-                ]
-                limiting += self._limit_by_queue(gpus)
-                growth = autoscalers.find_growth(pods.template)
-                self._demands.append(_Demand(pods, gpus, usable if equipped else None, limiting, growth))
 
-    def _limit_by_queue(self, gpus: Counter[str]) -> list[str]:
-        """Record what the workload's Volcano queue has left, and return its name if that is a limit."""
-        limits = {gpu: self._queues.own_limit(self._queue, gpu) for gpu in gpus if self._queue}
+        pod_sets = [pods for pods in list_pod_sets(spec) if accelerators_by_resource(pods.template)]
+        self._resources = {name for pods in pod_sets for name in accelerators_by_resource(pods.template)}
+
+        # Count the GPUs that are left, and then find those that each pod template can use.
+        self._free_on_node = _count_free_on_nodes(self._nodes, self._active_pods)
+        self._left_in_quota = {
+            name: _count_left_in_quota(quota) for name, quota in self._resource_quotas.items()
+        }
+        if self._queue:
+            self._left_in_quota[f"the Volcano queue {self._queue}"] = self._count_left_in_queue()
+        self._templates = [self._match_template(pods) for pods in pod_sets]
+        self._usable_nodes = {name for template in self._templates for name in template.usable_nodes}
+
+    def _count_left_in_queue(self) -> dict[str, int]:
+        """Leave out the resources for which the workload's Volcano queue has no limit."""
         allocated = self._queues.allocated(self._queue)
-        left = {gpu: max(0, int(limit) - allocated[gpu]) for gpu, limit in limits.items() if limit < inf}
-        name = f"the Volcano queue {self._queue}"
-        self._quotas.setdefault(name, {}).update(left)
-        return [name] if left else []
+        left = {}
+        for resource in self._resources:
+            limit = self._queues.own_limit(self._queue, resource)
+            if limit < inf:
+                left[resource] = max(0, int(limit) - allocated[resource])
+        return left
+
+    def _match_template(self, pods: PodSet) -> _GpuPods:
+        gpus = accelerators_by_resource(pods.template)
+        gpu_nodes = [node for node in self._nodes if gpus.keys() <= _allocatable(node).keys()]
+        quotas = []
+        for name, left in self._left_in_quota.items():
+            quota = self._resource_quotas.get(name)  # None for the queue, which covers all pods
+            if gpus.keys() & left.keys() and (quota is None or is_in_scope(quota, pods.template)):
+                quotas.append(name)
+        return _GpuPods(
+            pods=pods,
+            gpus=gpus,
+            usable_nodes=frozenset(name_of(node) for node in gpu_nodes if may_use(pods.template, node)),
+            has_known_nodes=bool(gpu_nodes),
+            node_pools=self._autoscalers.find_growth(pods.template),
+            quotas=quotas,
+        )
+
+    def fits(self, replicas: Thresholds) -> bool:
+        """Return whether the pods of this many more replicas fit both the nodes and the quotas."""
+        new_pods: list[_GpuPods] = []
+        for template in self._templates:
+            count = template.pods.count * replicas.get(template.pods.unit, 0)
+            new_pods += [template] * count
+        return self._fits_nodes(new_pods) and self._fits_quotas(new_pods)
+
+    def _fits_nodes(self, new_pods: Sequence[_GpuPods]) -> bool:
+        """Place the largest pods first, each on the fullest node that has room, or else on a new one."""
+        ledger = Ledger(self._free_on_node, {})
+        added_gpus: Counter[str] = Counter()
+        for pod in sorted(new_pods, key=lambda pod: (-pod.gpus.total(), len(pod.usable_nodes))):
+            if with_pod := ledger.place([Demand(pod.gpus, pod.usable_nodes)]):
+                ledger = with_pod
+                continue
+            pools = [pool for pool in pod.node_pools if pool.is_certain]
+            if not pools and not pod.has_known_nodes:
+                continue  # nothing is known about such nodes, so only a quota can refuse the pod
+            size = pod.gpus.total()
+            with_room = [
+                pool for pool in pools if pool.gpus is None or added_gpus[pool.pool] + size <= pool.gpus
+            ]
+            if not with_room:
+                return False
+            added_gpus[with_room[0].pool] += size
+        return True
+
+    def _fits_quotas(self, new_pods: Sequence[_GpuPods]) -> bool:
+        for name, left_by_resource in self._left_in_quota.items():
+            for resource, left in left_by_resource.items():
+                requested = sum(pod.gpus[resource] for pod in new_pods if name in pod.quotas)
+                if requested > left:
+                    return False
+        return True
 
     def describe(self) -> str:
         """State the limits that were found; empty if there are none."""
-        resources = {resource for demand in self._demands for resource in demand.gpus}
-        parts = []
-        if any(demand.nodes is not None for demand in self._demands):
-            names = {name for demand in self._demands for name in demand.nodes or ()}
-            free = [sum(self._nodes[name][resource] for resource in resources) for name in names]
-            spread = f", at most {max(free)} on one" if sum(map(bool, free)) > 1 else ""
-            parts.append(f"{plural(sum(free), 'free GPU')} on {plural(len(free), 'usable node')}{spread}")
-        pools = {pool.pool: pool for demand in self._demands for pool in demand.growth}
-        for name, pool in sorted(pools.items()):
-            if pool.is_certain:
-                parts.append(f"{name} may add {'more' if pool.gpus is None else plural(pool.gpus, 'GPU')}")
-        if parts and pools and not any(pool.is_certain for pool in pools.values()):
+        has_known_nodes = any(template.has_known_nodes for template in self._templates)
+        parts = [self._describe_nodes()] if has_known_nodes else []
+
+        pools = {pool.pool: pool for template in self._templates for pool in template.node_pools}
+        counted_pools = sorted(name for name, pool in pools.items() if pool.is_certain)
+        for name in counted_pools:
+            gpus = pools[name].gpus
+            parts.append(f"{name} may add {'more' if gpus is None else plural(gpus, 'GPU')}")
+        if has_known_nodes and pools and not counted_pools:
             parts.append(f"{min(pools)} is not counted, because its GPUs are unknown (see --spare-gpus)")
-        for name in sorted({name for demand in self._demands for name in demand.quotas}):
-            left = sum(self._quotas[name].get(resource, 0) for resource in resources)
+
+        for name in sorted({name for template in self._templates for name in template.quotas}):
+            left = self._sum_usable(self._left_in_quota[name])
             parts.append(f"{plural(left, 'GPU')} left in {name}")
         return "; ".join(parts)
 
+    def _describe_nodes(self) -> str:
+        free = [self._sum_usable(self._free_on_node[name]) for name in self._usable_nodes]
+        description = f"{plural(sum(free), 'free GPU')} on {plural(len(free), 'usable node')}"
+        nodes_with_room = sum(1 for gpus in free if gpus)
+        return f"{description}, at most {max(free)} on one" if nodes_with_room > 1 else description
+
+    def _sum_usable(self, gpus: Mapping[str, int]) -> int:
+        """Add up the kinds of GPU that the workload requests."""
+        return sum(gpus.get(resource, 0) for resource in self._resources)
+
     def describe_rivals(self) -> str:
         """Return a warning with a remedy if other workloads' pods are pending for these GPUs; else ""."""
-        kind = kind_named(self._spec.key.kind)
-        resources = {resource for demand in self._demands for resource in demand.gpus}
-        usable = {name for demand in self._demands for name in demand.nodes or ()}
-        if kind is None:
-            return ""
-        own = own_name_pattern(kind, self._spec, ())
-        count = sum(
-            namespace_of(member) != self._spec.key.namespace
-            or not own.fullmatch(object_name(kind.observed, member))
-            for rival in find_rivals(self._pods, resources, self._matcher, self._queues)
-            if any(demand.nodes & usable for demand in rival.demands)
-            for member in rival.members
-        )
+        count = self._count_rival_pods()
         if not count:
             return ""
         remedy = (
@@ -130,26 +178,20 @@ class FreeGpus:
             f"a GPU that stable gives up. To go first, give the workload {remedy}."
         )
 
-    def fits(self, replicas: Thresholds) -> bool:
-        """Place the largest pods first, each on the fullest node that has room, or else on a new one."""
-        ledger = Ledger(self._nodes, {})
-        charged: Counter[tuple[str, str]] = Counter()
-        added: Counter[str] = Counter()
-        for demand in sorted(self._demands, key=lambda found: (-found.gpus.total(), len(found.nodes or ()))):
-            pools = [pool for pool in demand.growth if pool.is_certain]
-            size = demand.gpus.total()
-            for _ in range(demand.pods.count * replicas.get(demand.pods.unit, 0)):
-                charged.update((name, gpu) for name in demand.quotas for gpu in demand.gpus.elements())
-                growing = [
-                    pool for pool in pools if pool.gpus is None or added[pool.pool] + size <= pool.gpus
-                ]
-                if placed := ledger.place([Demand(demand.gpus, frozenset(demand.nodes or ()))]):
-                    ledger = placed
-                elif growing:
-                    added[growing[0].pool] += size
-                elif pools or demand.nodes is not None:
-                    return False
-        return all(used <= self._quotas[name].get(gpu, used) for (name, gpu), used in charged.items())
+    def _count_rival_pods(self) -> int:
+        kind = kind_named(self._spec.key.kind)
+        if kind is None:
+            return 0
+        own_names = own_name_pattern(kind, self._spec, ())
+        count = 0
+        for rival in find_rivals(self._active_pods, self._resources, self._matcher, self._queues):
+            if not any(demand.nodes & self._usable_nodes for demand in rival.demands):
+                continue
+            for pod in rival.members:
+                is_elsewhere = namespace_of(pod) != self._spec.key.namespace
+                if is_elsewhere or not own_names.fullmatch(object_name(kind.observed, pod)):
+                    count += 1
+        return count
 
 
 def _volcano_queue(spec: Spec) -> str:
@@ -163,7 +205,16 @@ def _allocatable(node: Object) -> Counter[str]:
     return read_accelerators(at(node, "status", "allocatable"))
 
 
-def _left_in(quota: Object) -> dict[str, int]:
+def _count_free_on_nodes(nodes: Sequence[Object], pods: Sequence[Object]) -> dict[str, Counter[str]]:
+    free = {name_of(node): _allocatable(node) for node in nodes}
+    for pod in pods:
+        node_name = text(at(pod, "spec", "nodeName"))
+        if node_name in free:
+            free[node_name] -= accelerators_by_resource(pod)
+    return free
+
+
+def _count_left_in_quota(quota: Object) -> dict[str, int]:
     """Kubernetes limits an extended resource only under the prefix `requests.`."""
     used = read_accelerators(at(quota, "status", "used"))
     return {
