@@ -1,6 +1,11 @@
 """Fill in the Flux or Argo CD objects that apply a pipeline's output.
 
-If the tool already reads the output's repository, its URL, credentials and namespace are used again.
+`build_sync_setup` starts from the shipped manifests, and copies from two kinds of existing object:
+
+- A *reader* is a GitRepository or an Application that already reads the output's repository. Its URL,
+  credentials and namespace are used again.
+- An *owner* is a Kustomization or an Application that has applied the workloads so far. `carried` copies its
+  settings, such as the service account.
 """
 
 import json
@@ -57,7 +62,7 @@ class SyncSetup:
     output: OutputSettings
     objects: list[Object]
     model: str
-    """The existing object whose access to the repository is used again. If it is "", `secret` is needed."""
+    """The kind and name of the reader whose credentials are used. If it is "", `secret` is needed."""
     secret: str
 
 
@@ -65,7 +70,8 @@ def detect_sync_tool(cluster: ClusterFacts, source_url: str) -> SyncTool | None:
     """Return the only installed tool, or the only one that reads the source. Raises BadSettings for two."""
     installed = [tool for tool, kind in _SOURCE_KINDS.items() if kind in cluster.served]
     in_use = [tool for tool in installed if _find_readers(tool, cluster, source_url)]
-    if len(tools := in_use or installed) > 1:
+    tools = in_use or installed
+    if len(tools) > 1:
         raise BadSettings("the cluster has both Flux and Argo CD; choose one with --sync")
     return next(iter(tools), None)
 
@@ -73,58 +79,95 @@ def detect_sync_tool(cluster: ClusterFacts, source_url: str) -> SyncTool | None:
 def build_sync_setup(
     tool: SyncTool, pipeline: Pipeline, cluster: ClusterFacts, *, is_alone: bool, source: Source | None = None
 ) -> SyncSetup:
-    """Return the objects for a pipeline. Unless it `is_alone`, their names include its own."""
-    owners = find_predecessors(
-        "Kustomization" if tool is SyncTool.FLUX else "Application", pipeline, cluster, source
-    )
-    readers = _find_readers(tool, cluster, pipeline.output.url)
-    own_readers = [find_repository(owner, readers) or owner for owner in owners]
-    model = next((reader for reader in (*own_readers, *readers) if reader in readers), {})
-    neighbours = [model] if model else owners[:1] or cluster.of_kind(_SOURCE_KINDS[tool])
-    namespaces = {namespace_of(value) for value in neighbours}
-    namespace = min(namespaces) if len(namespaces) == 1 else _DEFAULT_NAMESPACES[tool]
+    """Return the objects for a pipeline. Its name prefixes theirs, unless it is the only one (`is_alone`)."""
+    output = pipeline.output
+    owner_kind = "Kustomization" if tool is SyncTool.FLUX else "Application"
+    owners = find_predecessors(owner_kind, pipeline, cluster, source)
+    reader = _choose_reader(_find_readers(tool, cluster, output.url), owners)
+    namespace = _choose_namespace(tool, cluster, reader, owners)
     prefix = "" if is_alone else f"{pipeline.name}."
+
     if tool is SyncTool.FLUX:
-        # Service accounts, decryption keys and variables are looked up in the Kustomization's own namespace.
-        bound = (
-            owner
-            for owner in owners
-            if at(owner, "spec", "serviceAccountName")
-            or at(owner, "spec", "decryption")
-            or at(owner, "spec", "postBuild", "substituteFrom")
-        )
-        home = next(map(namespace_of, bound), namespace)
+        sync_namespace = _choose_kustomization_namespace(owners, default=namespace)
+        # The source may use Flux's variables although no owner was seen that sets them.
         if source is not None and not any(at(owner, "spec", "postBuild") for owner in owners):
-            owners += _assume_variable_owners(source, home)
-        objects = carry_to_flux(owners, *_flux_objects(pipeline.output, model, namespace, prefix, home))
+            owners += _assume_variable_owners(source, sync_namespace)
+        repository = _build_git_repository(output, reader, prefix)
+        source_ref: Object = {"kind": "GitRepository", "name": prefix + name_of(repository)}
+        if sync_namespace != namespace:
+            source_ref["namespace"] = namespace
+        kustomization = _build_kustomization(output, source_ref, sync_namespace, prefix)
+        objects = carry_to_flux(owners, repository, kustomization)
     else:
-        objects = [
-            carry_to_argocd(owners, value) for value in _argocd_objects(pipeline.output, model, prefix)
-        ]
-    for value in objects:
-        value["metadata"] = {
-            **mapping(value["metadata"]),
-            "name": prefix + name_of(value),
-            "namespace": namespace_of(value) or namespace,
+        application_sets = _build_application_sets(output, reader, prefix)
+        objects = [carry_to_argocd(owners, application_set) for application_set in application_sets]
+
+    for manifest in objects:
+        manifest["metadata"] = {
+            **mapping(manifest["metadata"]),
+            "name": prefix + name_of(manifest),
+            "namespace": namespace_of(manifest) or namespace,
         }
-    title = f"{model['kind']} {namespace}/{name_of(model)}" if model else ""
-    return SyncSetup(tool, namespace, pipeline.output, objects, title, prefix + _READ_SECRET)
+    return SyncSetup(
+        tool=tool,
+        namespace=namespace,
+        output=output,
+        objects=objects,
+        model=f"{reader['kind']} {namespace}/{name_of(reader)}" if reader else "",
+        secret=prefix + _READ_SECRET,
+    )
 
 
 def build_request_rights(setups: Sequence[SyncSetup]) -> list[Object]:
     """Return the admission policy and the roles that let the service ask the tool for a sync."""
     objects: list[Object] = []
     for namespace in sorted({setup.namespace for setup in setups}):
-        *policy, role, binding = shipped.read_objects(f"deploy/{setups[0].tool}/request-sync/rights.yaml")
-        for value in (role, binding):
-            mapping(value["metadata"])["namespace"] = namespace
-        if setups[0].tool is SyncTool.FLUX:
-            sources: list[Json] = [
+        tool = setups[0].tool
+        *admission_policy, role, binding = shipped.read_objects(f"deploy/{tool}/request-sync/rights.yaml")
+        if not objects:
+            objects += admission_policy  # it is cluster-scoped, so one copy serves all namespaces
+        mapping(role["metadata"])["namespace"] = namespace
+        mapping(binding["metadata"])["namespace"] = namespace
+        if tool is SyncTool.FLUX:
+            # Limit the role to the generated GitRepositories. Each is the first object of its setup.
+            repositories: list[Json] = [
                 name_of(setup.objects[0]) for setup in setups if setup.namespace == namespace
             ]
-            mapping(sequence(role["rules"])[0])["resourceNames"] = sources
-        objects += [*(() if objects else policy), role, binding]
+            mapping(sequence(role["rules"])[0])["resourceNames"] = repositories
+        objects += [role, binding]
     return objects
+
+
+def _choose_reader(readers: Sequence[Object], owners: Sequence[Object]) -> Object:
+    """Prefer a reader that an owner uses. The result is empty if there is no reader."""
+    for owner in owners:
+        # A Kustomization reads through a GitRepository. An Application is its own reader.
+        reader = find_repository(owner, readers) or owner
+        if reader in readers:
+            return reader
+    return readers[0] if readers else {}
+
+
+def _choose_namespace(tool: SyncTool, cluster: ClusterFacts, reader: Object, owners: Sequence[Object]) -> str:
+    """Return the namespace for the GitRepository or the ApplicationSets, beside the existing objects."""
+    if reader:
+        return namespace_of(reader)  # its credentials are there
+    if owners:
+        return namespace_of(owners[0])
+    in_use = {namespace_of(value) for value in cluster.of_kind(_SOURCE_KINDS[tool])}
+    return in_use.pop() if len(in_use) == 1 else _DEFAULT_NAMESPACES[tool]
+
+
+def _choose_kustomization_namespace(owners: Sequence[Object], default: str) -> str:
+    """Flux looks up service accounts, decryption keys and variables in the Kustomization's own namespace."""
+    for owner in owners:
+        if (
+            at(owner, "spec", "serviceAccountName")
+            or at(owner, "spec", "decryption")
+            or at(owner, "spec", "postBuild", "substituteFrom")
+        ):
+            return namespace_of(owner)
+    return default
 
 
 def _find_readers(tool: SyncTool, cluster: ClusterFacts, url: str) -> list[Object]:
@@ -134,11 +177,11 @@ def _find_readers(tool: SyncTool, cluster: ClusterFacts, url: str) -> list[Objec
 
 
 def _applies_workload(application: Object, cluster: ClusterFacts) -> bool:
-    resources = sequence(at(application, "status", "resources"))
-    names = (
-        [text(at(item, field)) for field in ("group", "kind", "namespace", "name")] for item in resources
-    )
-    return any(cluster.is_workload(*name) for name in names)
+    for resource in sequence(at(application, "status", "resources")):
+        identity = [text(at(resource, field)) for field in ("group", "kind", "namespace", "name")]
+        if cluster.is_workload(*identity):
+            return True
+    return False
 
 
 def _spelling_of(url: str, reader: Object) -> str:
@@ -148,58 +191,72 @@ def _spelling_of(url: str, reader: Object) -> str:
     return next((own for own in urls if own.startswith(_SCHEMES) and same_repository(own, url)), "")
 
 
-def _flux_objects(
-    output: OutputSettings, model: Object, namespace: str, prefix: str, home: str
-) -> list[Object]:
-    """Return the GitRepository for `namespace`, and the Kustomization for `home`."""
-    (source,) = shipped.read_objects("deploy/flux/source/source.yaml")
+def _build_git_repository(output: OutputSettings, reader: Object, prefix: str) -> Object:
+    """Point the shipped GitRepository at the output branch, with the reader's credentials or a new Secret."""
+    (repository,) = shipped.read_objects("deploy/flux/source/source.yaml")
+    access: Object
+    if reader:
+        access = {name: value for name, value in mapping(reader["spec"]).items() if name in _FLUX_ACCESS}
+    else:
+        access = {"url": output.url, "secretRef": {"name": prefix + _READ_SECRET}}
+    defaults = {
+        name: value for name, value in mapping(repository["spec"]).items() if name not in _FLUX_ACCESS
+    }
+    repository["spec"] = {**access, **defaults, "ref": {"branch": output.branch}}
+    return repository
+
+
+def _build_kustomization(output: OutputSettings, source_ref: Object, namespace: str, prefix: str) -> Object:
+    """Return the parent Kustomization, which creates those in the output's folder `_flux`."""
     (parent,) = shipped.read_objects("deploy/flux/workloads.yaml")
-    access: Object = {"url": output.url, "secretRef": {"name": prefix + _READ_SECRET}}
-    if model:
-        access = {name: value for name, value in mapping(model["spec"]).items() if name in _FLUX_ACCESS}
-    kept = {name: value for name, value in mapping(source["spec"]).items() if name not in _FLUX_ACCESS}
-    source["spec"] = {**access, **kept, "ref": {"branch": output.branch}}
-    source_ref: Object = {"kind": "GitRepository", "name": prefix + name_of(source)}
-    if home != namespace:
-        source_ref["namespace"] = namespace
     spec: Object = {
         **mapping(parent["spec"]),
         "sourceRef": source_ref,
-        "path": "./" + "/".join(filter(None, (output.root, "_flux"))),
-        "targetNamespace": home,
+        "path": f"./{output.root}/_flux" if output.root else "./_flux",
+        "targetNamespace": namespace,
     }
     if prefix:
         spec["namePrefix"] = prefix
-    if prefix or home != namespace:
+    if prefix or "namespace" in source_ref:
+        # The children expect the GitRepository under its default name, in their own namespace.
         patch = f"- {{op: replace, path: /spec/sourceRef, value: {json.dumps(source_ref)}}}\n"
         spec["patches"] = [*sequence(spec["patches"]), {"target": {"kind": "Kustomization"}, "patch": patch}]
-    return [source, with_at({**parent, "spec": spec}, ("metadata", "namespace"), home)]
+    return with_at({**parent, "spec": spec}, ("metadata", "namespace"), namespace)
 
 
-def _argocd_objects(output: OutputSettings, model: Object, prefix: str) -> list[Object]:
-    url = _spelling_of(output.url, model) or output.url
-    fields: Object = {"repoURL": url, "revision": output.branch, "targetRevision": output.branch}
-    fields["project"] = text(at(model, "spec", "project")) or "default"
-    (listing,) = shipped.read_objects(f"deploy/argocd/{shipped.KUSTOMIZATION}")
-    files = (f"deploy/argocd/{text(name)}" for name in sequence(listing["resources"]))
-    objects = [
-        mapping(_fill(value, fields, output.root)) for file in files for value in shipped.read_objects(file)
-    ]
-    for value in objects:
-        metadata = mapping(at(value, "spec", "template", "metadata"))
-        metadata["name"] = prefix + text(metadata["name"])
-    return objects
+def _build_application_sets(output: OutputSettings, reader: Object, prefix: str) -> list[Object]:
+    """Point the shipped ApplicationSets at the output branch, in the reader's project."""
+    fields: Object = {
+        "repoURL": _spelling_of(output.url, reader) or output.url,
+        "revision": output.branch,
+        "targetRevision": output.branch,
+        "project": text(at(reader, "spec", "project")) or "default",
+    }
+    (kustomization,) = shipped.read_objects(f"deploy/argocd/{shipped.KUSTOMIZATION}")
+    application_sets = []
+    for file_name in sequence(kustomization["resources"]):
+        for manifest in shipped.read_objects(f"deploy/argocd/{text(file_name)}"):
+            application_set = mapping(_fill(manifest, fields, output.root))
+            application_metadata = mapping(at(application_set, "spec", "template", "metadata"))
+            application_metadata["name"] = prefix + text(application_metadata["name"])
+            application_sets.append(application_set)
+    return application_sets
 
 
 def _fill(value: Json, fields: Object, root: str) -> Json:
-    """Set `fields` wherever they occur, and move the paths and their segment numbers to `root`."""
+    """Set `fields` wherever they occur, and move all paths to `root`."""
     if isinstance(value, dict):
         return {name: fields.get(name) or _fill(member, fields, root) for name, member in value.items()}
     if isinstance(value, list):
         return [_fill(member, fields, root) for member in value]
-    if not isinstance(value, str):
-        return value
-    parts = root.split("/") if root else []
+    return _move_to_root(value, root) if isinstance(value, str) else value
+
+
+def _move_to_root(value: str, root: str) -> str:
+    """Adapt a string of the shipped manifests, which assume that the output's root is `rollouts`."""
+    folders = root.split("/") if root else []
     if value.startswith("rollouts/"):
-        return "/".join((*parts, value.removeprefix("rollouts/")))
-    return re.sub(r"(?<=\.path\.segments )\d+", lambda number: str(int(number[0]) + len(parts) - 1), value)
+        return "/".join((*folders, value.removeprefix("rollouts/")))
+    # Templates pick a folder by its position, as in `index .path.segments 1`. The root's depth shifts that.
+    shift = len(folders) - 1
+    return re.sub(r"(?<=\.path\.segments )\d+", lambda position: str(int(position[0]) + shift), value)
