@@ -33,11 +33,17 @@ class Attempt:
     ended: int | None
     """When the candidate became stable or its rollback began; None while it is rolling out."""
     definitions: tuple[Check, ...]
-    """The metric checks of the steps that it reached, as the latest of them defines each."""
+    """The metric checks of the steps that it reached, each in its latest definition."""
     checks: tuple[CheckRun, ...]
-    """Those of them that some pod has the metrics for."""
+    """The checks that can be plotted, because some pod exports their metrics."""
     failed_check: str = ""
     """The name and the measurement of the check that ended it, as `name: measurement`."""
+
+
+@dataclass(frozen=True, slots=True)
+class _ReachedStep:
+    step: Step
+    started: int
 
 
 def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[State]) -> Attempt | None:
@@ -46,61 +52,96 @@ def find_latest_attempt(kind: Kind, published: PublishedState, states: Iterable[
     `states` are the versions of its rollout file, newest first. They are read only as far as necessary.
     """
     current = published.file.state
-    rejected = current.rejected.revision if current.rejected is not None else None
-    revision = current.candidate or current.offered or rejected or current.stable
-    during: list[State] = []
-    after = None
-    for state in states:
-        is_rolling_out = state.phase is RolloutPhase.ROLLING_OUT and state.candidate == revision
-        if is_rolling_out and (not during or state.attempt == during[0].attempt):
-            during.insert(0, state)
-        elif during:
-            break
-        elif revision not in (state.candidate, state.stable, state.rejected and state.rejected.revision):
-            return None  # the revision has not taken a step since it was last proposed
-        else:
-            after = state
-    if not during or published.history.get(revision) is None:
+    revision = current.candidate or current.offered or _rejected_revision(current) or current.stable
+    attempt_states, end_state = _find_attempt_states(states, revision)
+    if not attempt_states or published.history.get(revision) is None:
         return None
-    ended = _changed_at(after) if after is not None else None
-    kind = kind.under(during[-1].strategy)
-    reached: dict[str, tuple[int, Step]] = {}
-    for state in during:
-        if (step := current_step(kind, state)) is not None:
-            # The start is that of the step's first commit, and the definition is that of its last.
-            reached[step.name] = reached.get(step.name, (_changed_at(state),))[0], step
-    runs = _check_runs(kind, published, during[0], [*reached.values()], ended)
+
+    last_state = attempt_states[-1]
+    kind = kind.under(last_state.strategy)
+    ended = _changed_at(end_state) if end_state is not None else None
+    reached_steps = _list_reached_steps(kind, attempt_states)
+    runs = _list_check_runs(kind, published, attempt_states[0], reached_steps, ended)
+    rejection = current.rejected
     return Attempt(
-        revision,
-        during[-1].stable,
-        rollout_steps(kind, during[-1]),
-        tuple((since, name) for name, (since, _) in reached.items()),
-        ended,
-        tuple(run.check for run in runs),
-        tuple(run for run in runs if not why_unmeasurable(run.check, run.subject)),
-        current.rejected.said if current.rejected is not None and rejected == revision else "",
+        candidate=revision,
+        stable=last_state.stable,
+        steps=rollout_steps(kind, last_state),
+        step_starts=tuple((reached.started, reached.step.name) for reached in reached_steps),
+        ended=ended,
+        definitions=tuple(run.check for run in runs),
+        checks=tuple(run for run in runs if not why_unmeasurable(run.check, run.subject)),
+        failed_check=rejection.said if rejection is not None and rejection.revision == revision else "",
     )
 
 
-def _check_runs(
+def _find_attempt_states(newest_first: Iterable[State], revision: str) -> tuple[list[State], State | None]:
+    """Return the states of the revision's latest attempt, oldest first, and the state that ended it."""
+    states = iter(newest_first)
+    end_state = None
+    # Go back to the last state in which the revision was rolling out.
+    for state in states:
+        if _is_rolling_out(state, revision):
+            return _read_back_to_start(state, states, revision), end_state
+        if revision not in (state.candidate, state.stable, _rejected_revision(state)):
+            break  # the revision has not taken a step since it was last proposed
+        end_state = state
+    return [], None
+
+
+def _read_back_to_start(last_state: State, earlier_states: Iterable[State], revision: str) -> list[State]:
+    """Return `last_state` and the earlier states of the same attempt, oldest first."""
+    attempt_states = [last_state]
+    for state in earlier_states:
+        if not _is_rolling_out(state, revision) or state.attempt != last_state.attempt:
+            break
+        attempt_states.insert(0, state)
+    return attempt_states
+
+
+def _list_reached_steps(kind: Kind, attempt_states: Sequence[State]) -> list[_ReachedStep]:
+    """Return each step with the time of its first commit, and as its last commit defines it."""
+    reached: dict[str, _ReachedStep] = {}
+    for state in attempt_states:
+        step = current_step(kind, state)
+        if step is not None:
+            started = reached[step.name].started if step.name in reached else _changed_at(state)
+            reached[step.name] = _ReachedStep(step, started)
+    return list(reached.values())
+
+
+def _list_check_runs(
     kind: Kind,
     published: PublishedState,
-    first: State,
-    reached: Sequence[tuple[int, Step]],
+    first_state: State,
+    reached_steps: Sequence[_ReachedStep],
     ended: int | None,
 ) -> tuple[CheckRun, ...]:
+    """Join the checks that have the same name in several steps into one run."""
     # Only the first state is sure to name the objects of both revisions, from which the pods' names follow.
-    subject = subject_of(published.file.key, published.history, first, kind=kind)
+    subject = subject_of(published.file.key, published.history, first_state, kind=kind)
     runs: dict[str, CheckRun] = {}
-    for since, step in reached:
-        for check in metric_checks(step):
+    for reached in reached_steps:
+        for check in metric_checks(reached.step):
             earlier = runs[check.name].definitions if check.name in runs else ()
-            comparable = tuple(pair for pair in earlier if _measures_same(pair[1], check))
-            soak = step.soak or DEFAULT_SOAK_SECONDS
+            # A plot shows one measure, so the limits of a definition that measured another do not fit it.
+            comparable = [(since, old) for since, old in earlier if _measures_same(old, check)]
             runs[check.name] = CheckRun(
-                subject, (*comparable, (since, check)), soak, _changed_at(first), ended
+                subject=subject,
+                definitions=(*comparable, (reached.started, check)),
+                soak=reached.step.soak or DEFAULT_SOAK_SECONDS,
+                started=_changed_at(first_state),
+                ended=ended,
             )
     return tuple(runs.values())
+
+
+def _is_rolling_out(state: State, revision: str) -> bool:
+    return state.phase is RolloutPhase.ROLLING_OUT and state.candidate == revision
+
+
+def _rejected_revision(state: State) -> str | None:
+    return state.rejected.revision if state.rejected is not None else None
 
 
 def _measures_same(first: Check, second: Check) -> bool:
