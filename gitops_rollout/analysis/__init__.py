@@ -1,11 +1,21 @@
 """Evaluate a rollout's metric checks against Prometheus.
 
 Checks run during a step's soak, the time that must pass before the next gate opens. Start with
-`MetricsObserver` in `observer`, which calls `evaluate_check` in `evaluate` for each check. `preset_check`
-handles the built-in checks (presets) with the statistical test in `significance`. `custom_check` handles
-queries that users write. `check_series` measures a check over time for the dashboard's plots.
+`MetricsObserver` in `observer`, which calls `evaluate` for each check. `preset_check` handles the built-in
+checks (presets), and `custom_check` the queries that users write.
 
-The built-in PromQL is in `preset_queries` (errors and latency) and `in_flight_query` (draining). The presets'
-metric names are in the `api` package. Only `prometheus_client` does I/O itself; `observer` calls it through
-the `Metrics` protocol.
+- Reading metrics: `preset_queries` has the PromQL and returns `counts`, which `units` converts to requests.
+  `stored_labels` chooses how to select pods, and `exported_engines` detects their engine.
+- Statistics: `comparisons` derives limits from stable, and `significance` rules out chance.
+- Errors: `lost_requests` compares refused and unfinished requests, and `client_mistakes` allows for bad ones.
+  `silence` detects a candidate that completes nothing, and `answer_endings` one whose answers end wrongly.
+- Latency: `work` and `equal_work` allow for unequal load and caches, and `sizing_load` for load that the
+  rollout causes. `token_time` handles engines without a histogram.
+- Too few requests: `low_traffic` judges a small sample, and `starvation` times out an undecided check.
+- `soak: Auto`: `early_pass` passes early, and `pooled_errors` fails early.
+- Draining: `in_flight_query` and `router_in_flight` count running requests, and `arrivals` new ones.
+- Display: `wording` formats values, and `check_series` measures a check over time for the dashboard.
+
+The presets' metric names are in the `api` package. Only `prometheus_client` does I/O itself; `observer` calls
+it through the `Metrics` protocol.
 """

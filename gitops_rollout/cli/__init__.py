@@ -2,12 +2,14 @@
 
 Start at `registry`, which lists every command and imports it only when it runs; `app` is the root Typer
 application. The commands are in `commands`, their shared output code is in `printing`, and the checks of
-`doctor` are in `doctor`.
+`doctor` are in `doctor`. `init` has that command's options and output, and `help_page` lays out `--help`.
 
 `options` and `exit_codes` are shared by all commands. `selection` turns options into a `SelectedPipeline` or
-`SelectedWorkload`, with help from `pipeline_search` and `user_token`; `workload_lookup` finds that workload
-in a report. The files that `diff` and `validate` are given are read by `read_side`, in the `diff` package,
-with the settings that `local_settings` chooses. `input_files` reads those of other commands.
+`SelectedWorkload` (see `selected`), with help from `pipeline_search` and `user_token`; `workload_lookup`
+finds that workload in a report, and `workload_names` matches the name as typed. The files that `diff` and
+`validate` are given are read by `read_side`, in the `diff` package, with the settings that `local_settings`
+chooses. `working_tree` supplies uncommitted files, and `schema_options` reads `--crd` and `--relax-rule`.
+`input_files` reads the files of other commands.
 
 A command that changes a rollout goes through `command_runner` to `delivery`, which publishes it with a local
 pass or sends it to the service as a pull request comment. `approval` merges gates, and `fallback_cache` lets

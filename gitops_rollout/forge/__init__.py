@@ -10,4 +10,8 @@ drives one sync and keeps its state between passes in `cache.ForgeCache`. Both d
 - `results`: the comment with a rollout's progress and result.
 - `protection_script`: the script with which an administrator protects the output branch.
 - `providers`: the HTTP clients that implement the Forge protocol.
+
+`idle_gates` saves the requests for unchanged gates, and `isolation` keeps one gate's error from stopping the
+others. `merge_refusals` tells a merge that must wait from one that needs a repair. `code_owners` warns of a
+CODEOWNERS file without effect, and `token_expiry` of a token that expires soon.
 """

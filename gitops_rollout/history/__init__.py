@@ -3,5 +3,6 @@
 Start with `output_history`, which opens a read-only view of the branch (`OutputHistory`) and reads a
 workload's recorded revisions. `events` builds the audit log from the commits, `reviews` adds the mergers and
 approvers known to the forge, and `rollout_timeline` reconstructs the latest rollout step by step.
-`output_history` fetches from the remote and `reviews` queries the forge; the others read the local clone.
+`latest_attempt` finds its metric checks, for the plots. `output_history` fetches from the remote and
+`reviews` queries the forge; the others read the local clone.
 """

@@ -1,7 +1,16 @@
 """The work behind `init`: inspect a repository and a cluster, and propose settings and canary policies.
 
-`proposal` makes every decision and is pure. The modules beside it have the effects: `repository` and
-`live_cluster` read, `survey` runs the source reader (and so kustomize and helm), `releases` judges charts,
-`left_out` finds the workloads that remain, and `planner` ties them together. `export` is the way out again.
+Start with `planner`, which ties the other modules together. The decisions are in `proposal`, which is pure.
 Nothing here writes a file.
+
+- The repository: `repository` reads it, and `survey` runs the source reader (and so kustomize and helm).
+  `synced` starts from the folders that Flux or Argo CD deploys.
+- Charts: `releases` judges them, and `remote_charts` finds the model servers in remote ones.
+- Live systems: `live_cluster` reads the cluster, and `live_metrics` asks Prometheus.
+- The files: `policies` chooses each workload's policy, and `overlay` lets files be validated before they
+  exist. `extend_settings` adds to existing settings, and `deploy` generates the installation.
+- Warnings: `left_out` finds the workloads that remain, and `source_warnings` the values that would not reach
+  the cluster as expected.
+
+`export` is the way out again.
 """

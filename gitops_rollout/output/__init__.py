@@ -7,4 +7,8 @@ it which folders are untouched. `lineage` reads a workload's earlier states, `ma
 apply to a cluster, and `path_conflicts` detects users' files at generated paths. `config_map_mode` finds
 the `configMaps` setting of the last pass. All of these read a local clone through the `Repository` port and
 never push. The subpackage `render` produces the files.
+
+`commit_message` words a pass's commits, with a `change_summary` for each workload. `attempts` reads how
+earlier attempts went, and `object_names` identifies published objects. `dropped_folders` records source
+folders that lost their last reference. `unrecorded_coordination` completes the revisions of earlier releases.
 """

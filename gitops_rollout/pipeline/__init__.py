@@ -4,4 +4,7 @@ Start with `PipelineRunner.run_pass` in `runner`, which lists the steps of a pas
 constructs the objects that those steps use, and `connections` opens each outside system from its settings.
 `settings_file` loads those settings. `diagnosis` finds a pipeline's failures without running a pass. All of
 these modules do I/O.
+
+`single_pass` runs the pass of a command such as `once`. `borrowed_cache` copies a cache that another pass has
+locked. `schemas` chooses each kind's schema, from `crd_files`, the cluster or the bundled ones.
 """

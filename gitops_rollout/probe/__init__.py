@@ -1,8 +1,16 @@
 """The probe: a built-in check that sends the same few requests to stable and candidate before any traffic.
 
 It is an external check that the service reports itself, so the planner sees only its verdict. Start with
-`judge`, which tests that the candidate serves requests, and then has `reading` compare the answers to the
-built-in `questions`, and `form_comparison` their `form`.
-`replies`, `grading` and `vectors` interpret one response, and `targets` chooses the two
-pods. All these are pure. `client` sends the requests, and `prober` runs probes beside the passes.
+`judge`, which tests that the candidate serves requests and then compares its answers with stable's.
+
+- Running: `prober` runs probes beside the passes, `pod_calls` runs one, and `client` sends its requests.
+  These three do the I/O. `targets` chooses the two pods, and `conversation` puts one request to both.
+- One response: `replies`, `grading` and `vectors` interpret it, and `markup` finds unparsed tokens in it.
+- Answers: `reading` compares those to the built-in `questions`, and `form_comparison` their `form`.
+  `changed_answers` notices fluent but different ones by their `distance`.
+- Further tests: `client_ports` tries the ports that clients call, `context_length` looks for cut prompts, and
+  `extra_models` tests the models that stable has not loaded. `load_requests` is the load test.
+- Limits: `circumstances` and `load_conditions` decide how far a run may go. `engines` and `logprobs_risk`
+  avoid requests that could crash an engine. `accepted_changes` allows the changes that a merge has approved.
+- Without a spare GPU: `recording` keeps stable's answers before it stops.
 """

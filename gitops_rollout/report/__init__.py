@@ -5,4 +5,11 @@ Start with `pass_report`, which defines `Report` and `WorkloadReport`. `reasons`
 adapts it to a dry run. `json_output` serializes reports, `command_result` decides whether a command took
 effect, and `printed_commands` makes suggested commands ready to paste. Only two modules do I/O: `pass_log`
 writes the service's log, and `failures` stores the last pass's failures in the cache.
+
+- Health: `health` judges it, and `incidents` finds outages and stuck rollbacks. `conditions` computes the
+  detailed status conditions.
+- Progress: `outline` has the steps, and `check_rows` the checks. `revision_rows` and `replica_counts` have
+  each revision's pods and traffic.
+- Explanations: `room_wait` describes a wait for room, and `merge_reasons` lists the reasons for an extra
+  merge. `summaries` rewords a stored summary for display.
 """

@@ -6,4 +6,7 @@ leaves. `changes` lists the differences between two values. `crd_schema` loads C
 defaults, and `crd_validation` checks values against them (without CEL). `paths` formats field paths, and
 `memoize` caches results by value. `sops` recognises encrypted objects. The only I/O is reading bundled JSON
 data, in `go_types` and `crd_schema`. `go_regexp` checks the syntax of patterns.
+
+`crd_definition` extracts the schemas from a CRD. `environment_variables` expands the variables in a
+container's command, and `flux_variables` those of Flux's `postBuild`.
 """

@@ -9,4 +9,7 @@ Start at `run_simulation` in `run`. `engine` has the main loop (`Simulation`), `
 manifests, `faults` the fault rates, `repository` the in-memory Git repository, `output_reader` a cached
 reader of it, and `timeline` builds the result for users. The sub-packages are `actors`, `cluster`,
 `controllers` and `invariants`.
+
+`mistakes` and `source_edits` are the wrong and the valid changes that users make to the source.
+`capacity_meter` measures the serving capacity over time.
 """

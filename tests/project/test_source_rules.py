@@ -84,6 +84,26 @@ def test_no_file_imports_a_test_module():
     assert found == [], "move the shared code into a support module"
 
 
+def test_every_module_has_an_ordinary_name_that_its_package_docstring_mentions():
+    files = checkout_files("gitops_rollout/*.py")
+    docstrings = {
+        path.parent: ast.get_docstring(ast.parse(path.read_text("utf-8"))) or ""
+        for path in files
+        if path.name == "__init__.py"
+    }
+    modules = [path for path in files if not path.name.startswith("__")]
+    modules += [package for package in docstrings if package.parent != ROOT]
+
+    with_underscore = [path_id(path) for path in modules if path.name.startswith("_")]
+    assert with_underscore == [], "name the module after its job, without a leading underscore"
+    omitted = [
+        path_id(path)
+        for path in modules
+        if not re.search(rf"`{path.stem}(\.\w+)*`", docstrings.get(path.parent, ""))
+    ]
+    assert omitted == [], "describe the module in its package's __init__.py, with its name in backticks"
+
+
 def test_no_file_contains_a_path_of_a_development_machine():
     assert [
         path for path in checkout_files() if MACHINE_PATH.search(path.read_text("utf-8", "replace"))

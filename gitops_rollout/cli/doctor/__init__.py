@@ -2,9 +2,18 @@
 restart?
 
 Start at `run_doctor_checks` in `pipeline_checks`, which tests the repositories, the forge and Prometheus and
-then calls the other modules. `fleet` previews the objects that will be published. `cluster_checks` and
-`permissions` compare the cluster with them, and `metric_checks` tries each policy's queries with
-`series_probe`. `program_checks` reports a missing kustomize or helm, and `effect_checks` the fields without
-effect. Each check returns a `Finding`. `upgrade_impact` is for `doctor upgrade`. All modules query real
-systems; the only write is one temporary branch.
+then calls the other modules. `fleet` previews the objects that will be published. Each check returns a
+`Finding`.
+
+- Git and the forge: `forge_checks` reads permissions and branch rules, and `gate_rehearsal` tries a gate's
+  pushes.
+- The source: `program_checks` reports a missing kustomize or helm, and `effect_checks` the fields without
+  effect.
+- The cluster: `cluster_checks` and `permissions` compare it with the published objects. `schema_checks`
+  covers CRDs and dry runs, `policy_checks` a gateway's policies, and `sync_checks` Flux and Argo CD.
+- Metrics: `metric_checks` tries each policy's queries with `series_probe`. `label_checks` tests that
+  Prometheus will store the revision labels.
+- `doctor upgrade`: `upgrade_impact`.
+
+The checks query real systems; the only write is one temporary branch.
 """

@@ -5,4 +5,8 @@ Start with `connection`, which handles credentials, deadlines, Retry-After and e
 `object_versions` parses a list of which only the versions are needed. `applier` implements `Applier`, and
 `revision_rollouts` implements `Rollouts`. `watch` reports changes so that a pass can start early, and
 `permissions` checks our RBAC permissions. `leases` and `shared_state` coordinate the replicas of the service.
+
+`dry_run` asks whether a manifest would be accepted, and `editor` patches single objects. `sync_objects`
+reaches the objects of Flux and Argo CD. `unplaced_pods` lists the pods without a node, and `proxy_access`
+lets the probe reach pods through the API server.
 """

@@ -8,5 +8,14 @@ and live if it is in the cluster. Each fact is yes, no or unknown, and a failed 
 `config_maps` adds its live ConfigMaps. `read_log` records the reads, so that a later pass can tell whether
 their answers changed.
 
-Only `observer`, `pod_probes` and `controller_version` (a cache file) do I/O.
+- Replica counts: `autoscalers` observes those that an autoscaler sets, and `planned_counts` those of a Dynamo
+  planner.
+- Failing pods: `pod_evidence` gathers their events, and `failed_pods` keeps them after their deletion.
+- A full cluster: `room` predicts where pods would be placed.
+- Other objects: `senders` lists those that send requests to a workload, and `attached_policies` those that
+  attach to its route. `optional_reads` helps with lists that may be unreadable.
+- Recovery: `own_objects` finds the objects of a workload whose rollout file is gone.
+
+`pod_probes` does I/O too, and `controller_version` and `failed_pods` use cache files. `facts`, `sync_status`,
+`adoption` and the sub-packages are pure.
 """

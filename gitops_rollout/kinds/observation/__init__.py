@@ -1,6 +1,7 @@
 """Kind-independent types that describe a workload's pods.
 
 Start with `observer`, whose `WorkloadObserver` protocol groups live pods into replicas. `endpoint` describes
-the pods that routes send traffic to, and `pod_labels` the labels by which other objects select them. Nothing
-here contacts a cluster.
+the pods that routes send traffic to, and `pod_labels` the labels by which other objects select them.
+`owner_label` ties a pod to its Deployment, and `ports` predicts the container behind a Service's port.
+Nothing here contacts a cluster.
 """

@@ -3,4 +3,7 @@
 `diff` lists changed values as `SpecChanges`. `references` finds the ConfigMaps, Secrets and other objects
 that a revision needs. `controller_upgrade` has `UpgradeImpact`, the prediction of what a controller upgrade
 restarts.
+
+`client_changes` predicts the changes that clients will notice, and `weights` finds the values that choose a
+model's weights. `in_place_images` covers controllers that change the images of running pods.
 """

@@ -1,5 +1,11 @@
 """Generate the folder of `init --deploy`: the service, its sync objects and two setup scripts.
 
-Start with `installation.py`. The manifests come from the project's `deploy/` and `manifests/` folders, which
-`shipped.py` reads from a bundled copy.
+Start with `installation`. The manifests come from the project's `deploy/` and `manifests/` folders, which
+`shipped` reads from a bundled copy.
+
+- The service: `service` writes its overlay, `pod_settings` its settings, and `secrets_script` the script for
+  its Secrets. `applied_kinds` fits its role to the source.
+- Flux and Argo CD: `sync` builds their objects, and `carried` copies settings from the old ones.
+- Scraping: `monitors` fits the PodMonitors to the pods in `scrape_targets`. `source_objects` adds the objects
+  that are not yet in the cluster.
 """

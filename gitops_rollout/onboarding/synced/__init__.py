@@ -2,4 +2,7 @@
 
 Start reading at `takeover`. It gets the sync objects' folders from `targets` and their objects from `builds`,
 lets `selection` and `separation` part the servers from other applications, and `charts` declare the releases.
+
+`overlays` reproduces a sync object's changes in a kustomize overlay. `deployed` narrows the survey of the
+repository to the deployed folders.
 """

@@ -5,4 +5,7 @@ Start with `workload`, which renders a workload's whole folder from its state an
 renders the pass-through objects and the aggregate kustomizations, `flux` the optional Flux Kustomizations,
 and `kustomization` a single kustomization.yaml. `namespace_patches` gives a namespace to pass-through objects
 that name none. `diff_text` formats semantic diffs for display.
+
+`services_folder` renders the folder of the Services that follow a rollout. `pins` renders the autoscalers
+that hold an object at a step's size.
 """

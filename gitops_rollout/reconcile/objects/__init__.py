@@ -2,9 +2,21 @@
 workloads.
 
 Start with `passthrough`, which compares them with the output (`PassThrough`) and computes the file changes.
-`still_needed` finds removed objects that a workload still references. `routes_and_folders` finds source
-routes that generated ones replace or conflict with, and the folders that the aggregate kustomizations list.
-`config_maps` holds the plain name of a versioned ConfigMap for running pods, with the help of
-`plain_name_cache`. `packed_needs` stores compactly which objects each workload needs. `ungated_config` and
-`renames` only produce warnings. These modules read the local clone and push nothing.
+`stored_objects` reads the output for the workloads that a pass did not plan. These modules read the local
+clone and push nothing.
+
+- Removed objects: `still_needed` finds those that a workload still references, and `packed_needs` stores the
+  references compactly.
+- ConfigMaps: `config_maps` holds the plain name of a versioned one for running pods, with `plain_name_cache`.
+- Routes: `routes_and_folders` finds source routes that generated ones replace or conflict with, and the
+  folders that the aggregate kustomizations list. `shared_routes` removes the rules that were taken over, and
+  `attached_policies` extends a gateway's policies to the generated routes.
+- Services: `service_publishing` writes the selectors that follow a rollout, and `service_move` moves those
+  Services to their own folder. `service_monitors` prevents double scrapes.
+- Other rewrites: `autoscalers` points autoscalers at the current object, and `kept_fields` defers edits.
+  `rendered_origins` stops a HelmRelease or Application whose chart the pipeline renders.
+- Becoming a workload and back: `new_kinds` moves an object into a workload's folder, and `opted_out` out of
+  it. `running_templates` then avoids a restart. `unknown_kinds` leaves another build's workloads alone.
+- Indexes: `written_references` has the objects' references, and `published_senders` the senders of requests.
+- Warnings only: `ungated_config` and `renames`.
 """

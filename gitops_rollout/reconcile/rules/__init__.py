@@ -10,4 +10,16 @@ protocols in `surroundings`.
 - `running_revisions` keeps the records of revisions that pods still run.
 - `dry_run` holds a step that the API server refuses.
 - `config_warning` warns that a rollout does not cover a workload's ConfigMaps.
+
+`recovery` rebuilds a lost rollout file. The other rules belong to larger features:
+
+- A full cluster: `room_guard` stops a serving pod only if its successor will get the room. `turns` lets
+  rollouts take turns, each described as a `contender`. `serving_first` keeps freed GPUs from other canaries.
+  `neighbours` withdraws a canary for a workload that lacks replicas, which `managed_pods` finds.
+- Services: `service_discovery` finds those that follow a rollout, and `selector_overlap` lets one select both
+  revisions for a while. `generated_hosts` and `lost_addresses` warn of addresses that a rename removes.
+- Routes: `policy_guard` and `idle_routes` keep requests away until a gateway's policies apply. `targets`
+  finds the revisions that a user's own route reaches.
+- Deployments: `adopted_pods` tells an adopted object's pods from its successor's.
+- Deferred edits: `deferred_edits` records the fields of other objects that a revision still needs.
 """

@@ -1,10 +1,20 @@
 """The planner's data model.
 
-Start with `model`, which defines the content of `rollout.yaml`; `rollout_file` parses and serializes it.
-`inputs` holds the planner's inputs, and `builder` the state under construction. `gate` defines gates and
-steps, `facts` the cluster observations, and `partition_math` the arithmetic of steps.
+Start with `model`, which defines the content of `rollout.yaml`; `rollout_file` parses and serializes it, and
+`format_version` numbers its format. `inputs` holds the planner's inputs, and `builder` the state under
+construction, with its typed `changes`. `gate` defines gates and steps, `facts` the cluster observations, and
+`partition_math` the arithmetic of steps.
 
-The other modules each cover one part of the state: `phase`, `clocks` and `timestamps`, `retention`,
-`router_bindings` and `router_state`, `external_checks` and `check_verdict`, `metric_window` and
-`metric_subjects`.
+The other modules each cover one part of the state:
+
+- Progress: `phase`, `approvals`, `origin` (the source commits) and `retention`.
+- Time: `clocks`, `timestamps` and `time_limits`.
+- Checks: `external_checks`, `check_verdict`, `metric_window`, `metric_subjects` and `quiet_steps` (steps with
+  too little traffic).
+- The probe: `stable_answers` and `load_record`.
+- Replica counts: `autoscaling` and `planned_counts` (Dynamo's planner). `ready_replicas` and `live_groups`
+  convert units.
+- A full cluster: `room`, `room_use` and `postponement`.
+- Users' objects: `followed_service` (a Service's selector) and `kept_fields` (deferred edits).
+- Router policies: `router_bindings` and `router_state`.
 """

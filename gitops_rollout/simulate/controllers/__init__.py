@@ -5,4 +5,7 @@ whole groups) and `kthena_roles` (updates each role), which share `kthena_revisi
 them for each of several ModelServings. Dynamo's operator is in `dynamo`, with its parser in `dynamo_spec` and
 its rolling update arithmetic in `deployment`. Differences between controller versions come from the tables in
 the `kinds` package, which the planner reads too.
+
+`deployments` is the controller of a Deployment that is itself a workload. `webhooks` refuses invalid replica
+counts, and `v1_1_updates` adds the surge and the update rules of Kthena v1.1.
 """

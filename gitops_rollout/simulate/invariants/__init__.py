@@ -5,4 +5,8 @@ a description of the violation, or an empty string. `commit_checks` run on each 
 `step_checks` after each step, and `pass_checks` on each pass. `parallel_checks`, `in_place_checks` and
 `router_checks` cover the Parallel strategy, the InPlace strategy and router policies. `liveness` bounds the
 time and the commits that a rollout may take without progress.
+
+`capacity_checks` covers GPUs and the pace of an abort, `shortfall` missing capacity, and `unattended_checks`
+the commits made without a merge. `excuses` lists the events that suspend an invariant, and `coverage` counts
+how often each was judged.
 """

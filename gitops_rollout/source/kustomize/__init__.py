@@ -8,4 +8,7 @@ kustomization.
 kustomize does not update references to renamed objects in custom kinds. `references` finds those, `renames`
 updates them, and `dangling` reports the rest. `unlisted` reports whatever no kustomization lists, and
 `dropped` finds the folders that one used to list.
+
+`post_build` applies Flux's variables to a build. `missed_images` warns of an entry of `images` that does not
+reach a graph.
 """

@@ -3,4 +3,8 @@
 `render` builds the HTTPRoute, the pools and the ReferenceGrants, and `defaults` spells out their default
 values. `preflight` checks a route configuration before it is published. It uses `schema` for the API server's
 rules, `lint` for routes that are valid but would fail requests, and `precedence` to simulate rule matching.
+
+`user_routes` copies a workload's part of the user's HTTPRoutes. `ownership` finds its rules, and `sharing`
+keeps their precedence. `backend_fields`, `target_port` and `serving_part` find the fields, the port and the
+pods for its pools. `other_routes` warns of routes that would lose requests to a canary rule.
 """

@@ -4,4 +4,7 @@
 route takes no requests from another. `router_acknowledgements` checks that routers hold the current policy,
 and `drain_timer` waits for earlier requests to finish. `kthena_router` stands in for the status that Kthena's
 router does not write.
+
+`live_traffic` reads where a route sends requests now, and `service_selectors` compares live Services with the
+published ones. `backends` checks that a gateway can reach a revision's backend.
 """

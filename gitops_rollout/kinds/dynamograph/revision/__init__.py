@@ -2,6 +2,7 @@
 
 Start with `canonical_form`, which decides whether two specs are the same revision after applying `defaults`;
 `controls` holds the fields outside it. `spelling` keeps unchanged components as they were written. `diff`
-lists changed values and `impact` predicts restarts. `mid_update` describes an interrupted update, and
-`controller_upgrade` an upgrade of the operator.
+lists changed values and `impact` predicts restarts. `update_limits` counts the replicas that the operator
+stops at once. `mid_update` describes an interrupted update, and `controller_upgrade` an upgrade of the
+operator.
 """

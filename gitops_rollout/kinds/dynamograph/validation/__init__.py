@@ -1,7 +1,10 @@
 """Validation of a DynamoGraphDeployment, its updates and its rollout policy.
 
 Start with `check`, which lists the rules and error codes for one document; the rules are in `names`,
-`components`, `pods`, `experimental_features`, `graph_settings`, `rollout_block` and `operator_support`.
-`immutable_fields` and `mixed_revisions` compare with an earlier spec, and `policy_rules` checks the rollout
-policy.
+`components`, `role_rules`, `pods`, `experimental_features`, `graph_settings`, `rollout_block` and
+`operator_support`. `immutable_fields` and `mixed_revisions` compare with an earlier spec, and `policy_rules`
+checks the rollout policy.
+
+`versions` knows which release of the operator has each rule and field. `null_fields` drops the nulls of a
+v1alpha1 graph. `second_graph` finds the parts that may fail when the graph runs twice.
 """

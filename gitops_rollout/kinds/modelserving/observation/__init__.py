@@ -2,6 +2,6 @@
 
 Start with `observer`, whose `ServingObserver` groups live pods into replicas. `live_object` reads a cluster
 object for comparison with Git. `pod_labels` predicts labels and the serving endpoint, and `metrics` describes
-the roles for Prometheus queries. `in_place_state` reads the progress of a pod's update in place. Nothing here
-contacts a cluster.
+the roles for Prometheus queries. `in_place_state` reads the progress of a pod's update in place. `growth`
+recognises an object for which Kthena creates no more groups. Nothing here contacts a cluster.
 """

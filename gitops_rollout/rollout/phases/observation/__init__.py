@@ -4,4 +4,8 @@ Start with `advance`, which takes a gate once its facts hold. `health`, `replace
 judge the candidate. `unhealthy_stable` and `stuck_rollback` let a corrected revision through when stable or a
 rollback is broken. `router_updates` records new router policy versions. Observations arrive as values;
 nothing here contacts a cluster.
+
+`start_errors` tells a pod that cannot start from a slow one. `waiting_for_room` postpones a rollout whose
+wait does harm, and `idle_replicas` keeps traffic on replicas that are ready. `autoscaler` and
+`planned_totals` follow the replica counts of an autoscaler and of Dynamo's planners.
 """

@@ -3,5 +3,5 @@
 `strategy` defines `Parallel`. `creation` names the candidate's object, `next_gate` orders the gates, and
 `lifecycle` grows and shuts down the objects. `sizing` holds the arithmetic, and `manual_edits` handles
 replica counts that users changed on the output branch. `no_surge` and `downtime` are for a cluster without
-spare GPUs, and `capacity_change` resizes a running step.
+spare GPUs, and `capacity_change` resizes a running step. `surge` forecasts the most extra pods and GPUs.
 """

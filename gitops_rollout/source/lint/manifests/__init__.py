@@ -3,4 +3,6 @@
 `placeholders`, `sync_annotations` and `sync_objects` report reliance on Flux, Argo CD or Helm.
 `own_annotations` and `unmanaged` name policies without effect. `document` runs these five, and their
 results are cached with the document. `autoscalers` compares documents, and `tool_files` reads hidden files.
+
+`sync_fields` says which fields of a Flux or Argo CD object are carried over, and which hold a hand-over.
 """
