@@ -189,3 +189,11 @@ def test_every_page_is_in_the_index() -> None:
         (index.parent / link).resolve() for link in re.findall(r"\]\(([^)#:]+)", index.read_text("utf-8"))
     }
     assert {*checkout_files("docs/*.md")} - linked - {index} == set()
+
+
+def test_users_manual_stays_within_its_word_limit() -> None:
+    """Count as `wc -w` does, without the internals, the experimental pages and the generated codes."""
+    parts = (".", "start", "guides", "operate", "reference")
+    pages = [page for part in parts for page in (ROOT / "docs" / part).glob("*.md")]
+    words = sum(len(page.read_text("utf-8").split()) for page in pages if page.name != "codes.md")
+    assert words <= 42_000
