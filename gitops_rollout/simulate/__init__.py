@@ -11,5 +11,6 @@ reader of it, and `timeline` builds the result for users. The sub-packages are `
 `controllers` and `invariants`.
 
 `mistakes` and `source_edits` are the wrong and the valid changes that users make to the source.
+`source_scalers` finds its planners and autoscalers.
 `capacity_meter` measures the serving capacity over time.
 """

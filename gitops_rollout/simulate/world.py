@@ -27,7 +27,6 @@ from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import pod_injection, published_text
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
-from gitops_rollout.simulate.actors.scalers import has_scalers, render_users_autoscalers
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
 from gitops_rollout.simulate.actors.users import Users
 from gitops_rollout.simulate.capacity_meter import CapacityMeter
@@ -72,6 +71,7 @@ from gitops_rollout.simulate.snapshots import (
     sum_counts,
 )
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource, SourceState
+from gitops_rollout.simulate.source_scalers import has_scalers, render_users_autoscalers
 
 NOON = datetime(2026, 1, 5, 12, tzinfo=UTC)
 

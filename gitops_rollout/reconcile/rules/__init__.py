@@ -9,6 +9,7 @@ protocols in `surroundings`.
   the reasons for that.
 - `running_revisions` keeps the records of revisions that pods still run.
 - `dry_run` holds a step that the API server refuses.
+- `uncounted_groups` holds routed steps in place whose autoscaled groups no cluster shows.
 - `config_warning` warns that a rollout does not cover a workload's ConfigMaps.
 
 `recovery` rebuilds a lost rollout file. The other rules belong to larger features:

@@ -6,13 +6,93 @@ The rollout file stores this in six places, each with its own way to expire. Onl
 
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from gitops_rollout.rollout.state.model import Approval, Promotion, State
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.postponement import Postponement
 
 TRAFFIC_SUFFIX = "-traffic"
 """The suffix of gates that move traffic: `tenth-traffic`, `attach-traffic`, `stable-traffic`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Approval:
+    """The record that a merged gate leaves: `revision` may take `step` in this attempt."""
+
+    attempt: int
+    base: str
+    """The fence that the gate was based on."""
+    revision: str
+    digest: str
+    step: str
+    allows: Object
+    """A summary of the approved change, such as its replicas or weight."""
+    effect: str
+    """The gate's `Gate.effect`."""
+
+
+@dataclass(frozen=True, slots=True)
+class RolloutApproval:
+    """A merge that approved all steps with `gate: Once`. It counts only while all three fields match."""
+
+    attempt: int
+    revision: str
+    policy: str
+    """The `Accepted.policy_digest` that the reviewer approved."""
+
+
+@dataclass(frozen=True, slots=True)
+class Promotion:
+    """A `promote` command: in this attempt, no soak or check delays the gates that lead to `step`."""
+
+    attempt: int
+    step: str
+    """A step of the rollout, or `complete`."""
+    override: bool = False
+    """Whether those gates ignore closed windows, the queue, earlier environments and `freezes`."""
+    freezes: tuple[str, ...] = ()
+    """The names of the freezes that were overridden. A later one holds the rollout again."""
+
+
+class _Published(Protocol):
+    @property
+    def step(self) -> str | None: ...
+
+
+class _State(Protocol):
+    """The members of `model.State` on which an approval depends."""
+
+    @property
+    def attempt(self) -> int: ...
+    @property
+    def candidate(self) -> str | None: ...
+    @property
+    def offered(self) -> str | None: ...
+    @property
+    def published(self) -> _Published: ...
+    @property
+    def approvedOnce(self) -> RolloutApproval | None: ...  # noqa: N802
+    @property
+    def rollout_approval(self) -> RolloutApproval: ...
+    @property
+    def postponed(self) -> Postponement | None: ...
+    @property
+    def promoted(self) -> Promotion | None: ...
+    @property
+    def immediate(self) -> int | None: ...
+    @property
+    def rewound(self) -> int | None: ...
+    @property
+    def changedVectors(self) -> int | None: ...  # noqa: N802
+    @property
+    def changedAnswers(self) -> CheckVerdict | None: ...  # noqa: N802
+    @property
+    def affectsClients(self) -> str | None: ...  # noqa: N802
+    @property
+    def brokenStable(self) -> bool: ...  # noqa: N802
+    @property
+    def runs_without_stable(self) -> bool: ...
 
 
 class ApprovalLoss(Enum):
@@ -31,8 +111,8 @@ class ApprovalLoss(Enum):
 class Approvals:
     """The approvals that still count. Those of an earlier attempt or of another policy do not."""
 
-    state: "State"
-    last: "Approval | None" = None
+    state: _State
+    last: Approval | None = None
     """The record of the last gate that was merged or taken."""
 
     @property
@@ -66,7 +146,7 @@ class Approvals:
         return given is not None and given.attempt == self.state.attempt and not self.once
 
     @property
-    def promotion(self) -> "Promotion | None":
+    def promotion(self) -> Promotion | None:
         promoted = self.state.promoted
         return promoted if promoted is not None and promoted.attempt == self.state.attempt else None
 

@@ -18,7 +18,10 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
+from gitops_rollout.rollout.state.approvals import Approval as Approval  # noqa: PLC0414
 from gitops_rollout.rollout.state.approvals import Approvals
+from gitops_rollout.rollout.state.approvals import Promotion as Promotion  # noqa: PLC0414
+from gitops_rollout.rollout.state.approvals import RolloutApproval as RolloutApproval  # noqa: PLC0414
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.followed_service import SWITCH_WEIGHT, FollowedService
@@ -72,32 +75,6 @@ class Fence:
         """Parse a value such as `17-3f9a1c0d22`, or raise ValueError."""
         seq, _, digest = text.partition("-")
         return cls(int(seq), digest)
-
-
-@dataclass(frozen=True, slots=True)
-class Approval:
-    """The record that a merged gate leaves: `revision` may take `step` in this attempt."""
-
-    attempt: int
-    base: str
-    """The fence that the gate was based on."""
-    revision: str
-    digest: str
-    step: str
-    allows: Object
-    """A summary of the approved change, such as its replicas or weight."""
-    effect: str
-    """The gate's `Gate.effect`."""
-
-
-@dataclass(frozen=True, slots=True)
-class RolloutApproval:
-    """A merge that approved all steps with `gate: Once`. It counts only while all three fields match."""
-
-    attempt: int
-    revision: str
-    policy: str
-    """The `Accepted.policy_digest` that the reviewer approved."""
 
 
 @lru_cache(64)
@@ -311,19 +288,6 @@ class Origin:
     """The commit that made the change; empty if it is unknown."""
     head: str = ""
     """The source's head when the revision was offered; empty before that."""
-
-
-@dataclass(frozen=True, slots=True)
-class Promotion:
-    """A `promote` command: in this attempt, no soak or check delays the gates that lead to `step`."""
-
-    attempt: int
-    step: str
-    """A step of the rollout, or `complete`."""
-    override: bool = False
-    """Whether those gates ignore closed windows, the queue, earlier environments and `freezes`."""
-    freezes: tuple[str, ...] = ()
-    """The names of the freezes that were overridden. A later one holds the rollout again."""
 
 
 @dataclass(frozen=True, slots=True)

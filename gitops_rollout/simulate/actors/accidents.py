@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from datetime import timedelta
 
-from gitops_rollout.simulate.actors.scalers import MAX_LOAD
 from gitops_rollout.simulate.snapshots import sum_counts
+from gitops_rollout.simulate.source_scalers import MAX_LOAD
 from gitops_rollout.simulate.world import World
 
 
