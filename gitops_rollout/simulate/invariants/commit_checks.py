@@ -340,6 +340,8 @@ def partition_falls_by_merge(change: CommitChange) -> str:
     ends = old.candidate != new.candidate or everything_approved(change.kind, old) or new.offered is None
     if ends or _is_automatic_advance(change, old, new) or _gives_step_one_group(change, old, new):
         return ""
+    if _is_round_of_step(change, old, new):
+        return ""
     # A partition at or above the replica count protects all replicas, whatever its value.
     counts = change.kind.counts(new.accepted.controls)
     partitions = {
@@ -352,6 +354,19 @@ def partition_falls_by_merge(change: CommitChange) -> str:
         }
     lowered = _is_lowered(change.ledger.lowest_partitions, partitions)
     return f"the partition falls from {old.partition} to {new.partition}" if lowered else ""
+
+
+def _is_round_of_step(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether an unfinished step goes on, to no more replicas than the policy gives it."""
+    step = current_step(change.kind, old)
+    if step is None or old.published.goal is None or new.published.step != step.name:
+        return False
+    counts = change.kind.counts(new.accepted.controls)
+    return all(
+        counts[name] - kept <= step.replicas.count_out_of(counts[name])
+        for name, kept in (new.partition or {}).items()
+        if name in counts
+    )
 
 
 def _gives_step_one_group(change: CommitChange, old: State, new: State) -> bool:
