@@ -319,6 +319,7 @@ FOUND_FAULTS = {
     "an edit of the policy restarted the wait of cleanup: Deadline": 70892,
     "stable's last replica drained to the end, although its GPU was already wanted": 100048,
     "an unknown field of a Deployment's spec was rolled out": 100091,
+    "the only step soaked after stable had made room, and before that room was used": 100313,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 

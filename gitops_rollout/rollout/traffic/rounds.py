@@ -103,6 +103,8 @@ def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str])
     unfinished = [name for name in begun if is_lower(targets.get(name, partition), partition)]
     if not unfinished or gate.base_step not in (*unfinished, gates.DRAINED):
         return False
+    if gate.partition is not None and state.has_route and _has_unused_room(kind, state):
+        return True  # it only fills the room that stable has made
     # The last step's soak comes when stable is gone, which is too late for the rollout's only soak.
     *earlier, last = gates.rollout_steps(kind, state)
     remaining = gate.partition if gate.stable_replicas is None else gate.stable_replicas

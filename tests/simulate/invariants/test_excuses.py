@@ -45,7 +45,9 @@ FULL_CLUSTERS = {"no-surge": (NO_SURGE, 3), "downtime": (DOWNTIME, 1)}
 @pytest.mark.sampled(2)
 def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
     coverage = Coverage()
-    for seed in range(SEED, SEED + 3):
+    # These two have many gates before their first candidate, and a run may end without any.
+    runs = 10 if scenario in ("init", "init-once") else 3
+    for seed in range(SEED, SEED + runs):
         if scenario in FULL_CLUSTERS:
             simulation = prepare(gpu_source("serving", *FULL_CLUSTERS[scenario]), 0, "some", seed)
             # Without spare GPUs, one scaling to zero excuses a third of so short a run.
