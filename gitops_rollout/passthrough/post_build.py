@@ -1,7 +1,7 @@
 """Carry Flux's `postBuild` from the old owners to the Kustomizations of the pass-through objects."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.settings import Pipeline
@@ -35,6 +35,15 @@ def merge_post_builds(owners: Sequence[Object], namespace: str, *, is_for_git: b
             ]
     merged |= {"substitute": values, "substituteFrom": references}
     return {name: value for name, value in merged.items() if value}
+
+
+def may_substitute(syncer: Object, variables: Iterable[str]) -> bool:
+    """Return whether a sync object of the output, or one that it creates, may have all these values."""
+    spec = mapping(syncer.get("spec"))
+    if text(spec.get("path")).rstrip("/").endswith("/_flux"):
+        return any("postBuild" in patch for patch in iter_strings(spec.get("patches")))
+    values = mapping(at(spec, "postBuild", "substitute"))
+    return bool(_list_references(syncer)) or all(name.lstrip("#") in values for name in variables)
 
 
 def check_variables(

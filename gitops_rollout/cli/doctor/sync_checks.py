@@ -22,6 +22,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
 )
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
+from gitops_rollout.passthrough.post_build import may_substitute
 from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.semantics.flux_variables import list_open_variables
@@ -96,15 +97,13 @@ def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[s
 def _check_variables(
     tools: SyncTools, output: OutputSettings, objects: Iterable[Object]
 ) -> Iterator[tuple[str, Finding]]:
-    names = (name_of(manifest, "") for manifest in objects if list_open_variables(manifest))
-    folders = {f"{name.namespace}/{OTHERS}" if name.namespace else CLUSTER for name in names}
     syncers = OutputSyncers(tools, output.root, output.branch)
-    lacking = {
-        syncer.name.name
-        for folder in folders
-        for syncer in syncers.of_folder(folder)
-        if not at(syncer.live, "spec", "postBuild")
-    }
+    lacking = set()
+    for manifest in filter(list_open_variables, objects):
+        namespace = name_of(manifest, "").namespace
+        for syncer in syncers.of_folder(f"{namespace}/{OTHERS}" if namespace else CLUSTER):
+            if not may_substitute(syncer.live, list_open_variables(manifest)):
+                lacking.add(syncer.name.name)
     if lacking:
         message = (
             f"{sanitize_cluster_text(first_few(sorted(lacking)))} applies Flux's variables as plain text. "
