@@ -105,6 +105,8 @@ class Impact:
     """Why the update is refused (verdict REJECT)."""
     surge: Surge | None = None
     """Set if the new revision starts beside stable, under the Parallel strategy."""
+    notes: tuple[Problem, ...] = ()
+    """Facts about an ordinary rollout, which need no action. JSON lists them among the warnings."""
 
     @property
     def restarts(self) -> bool:

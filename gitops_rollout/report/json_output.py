@@ -62,7 +62,7 @@ def impact_json(impact: Impact) -> Object:
             | ({"lines": [*change.lines]} if change.lines else {})
             for change in impact.changes
         ],
-        "warnings": problems_json(impact.warnings),
+        "warnings": problems_json((*impact.warnings, *impact.notes)),
     }
 
 

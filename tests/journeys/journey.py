@@ -13,6 +13,7 @@ from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import KthenaPlayers
 from tests.journeys.cases import REPLICAS, policy_yaml, workload_yaml
+from tests.reconcile.support.world import list_warnings
 from tests.servers.crds import DYNAMO, install_crds
 from tests.servers.dynamo import DynamoPlayer
 from tests.servers.gateways import CONTROLLER, GATEWAY, GatewayPlayer, create_gateway
@@ -38,6 +39,7 @@ def is_worker(pod):
 
 class Journey:
     def __init__(self, case, server, folder, exporter):
+        self.warnings = set()
         self.case, self.server, self.exporter = case, server, exporter
         settings = {"kthena": "v1.0" if case.strategy == "all-groups" else "main"}
         if exporter:
@@ -76,6 +78,7 @@ class Journey:
         """Publish the old version, change the image, and run until the workload is at rest again."""
         self._run_until_rest()
         self.stage.merged.clear()
+        self.warnings.clear()
         self.capacity, self.states, self.changed = [], [], True
         first, start = gitrepo.head(self.stage.team.output), self.stage.now
         self.old_templates = {pod.made_from for player in self._players for pod in player.controller.pods}
@@ -95,6 +98,7 @@ class Journey:
             report = next(iter(result.workloads), None) or stage.stands()
             status = status_of(report)
             self.states.append(status.reason)
+            self.warnings |= list_warnings(result)
             self.log.append(
                 f"{stage.now:%H:%M} {self.capacity[-1]} [{report.change_summary}] {status.message}"
             )

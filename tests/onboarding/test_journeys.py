@@ -11,6 +11,8 @@ from tests.journeys.journey import NEW, OLD, version
 from tests.onboarding.journey import ProposedJourney
 from tests.servers import prometheus
 
+UNKNOWN_GATEWAY = {"ROUTE_TIMEOUT_MISSING"}
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("fate", ["healthy", "slow"])
@@ -27,6 +29,7 @@ def test_good_revision_finishes_and_slow_one_is_rolled_back(strategy, route, fat
     assert {version(pod) for pod in journey.pods} == {NEW if fate == "healthy" else OLD}
     if fate == "healthy":
         assert journey.status.reason == "Stable"
+        assert journey.warnings <= UNKNOWN_GATEWAY
         assert journey.most_workers == REPLICAS + journey.proposed["surgeGpus"]
     else:
         assert (journey.status.reason, "check ttft" in journey.status.message) == ("Failed", True)
@@ -51,3 +54,4 @@ def test_engine_with_few_or_no_metrics_needs_no_approval(engine, fate, has_prome
     assert {version(pod) for pod in journey.pods} == {NEW if fate == "healthy" else OLD}
     assert journey.status.reason == ("Stable" if fate == "healthy" else "Failed")
     assert ("check itl" in journey.status.message) == (fate == "slow")
+    assert fate != "healthy" or journey.warnings <= UNKNOWN_GATEWAY

@@ -91,6 +91,8 @@ def show_impact(impact: Impact, fit: Callable[[str], str] = str) -> None:
             lines = [*lines[:_MAX_VALUE_LINES], f"{BLOCK_INDENT}… {len(rest)} more lines; -o json has all"]
         for line in lines:
             out.print(f"  {fit(line)}", markup=False, emoji=False)
+    for note in impact.notes:
+        out.print(f"  {single_line(note.message)}", markup=False, emoji=False)
     for warning in impact.warnings:
         out.print(f"  [yellow]warning[/] {escape(single_line(str(warning)))}")
 

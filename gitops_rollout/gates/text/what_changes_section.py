@@ -54,7 +54,7 @@ def _diff_side(value: Json) -> str | None:
 
 
 def warning_lines(impact: Impact) -> list[str]:
-    """Return the warnings about a change, except the one on added pods, which the summary covers."""
+    """Return the warnings about a change, except the one on downtime, which the summary covers."""
     warnings = tuple(warning for warning in impact.warnings if warning.code != _FOLDED_WARNING)
     lines = _inert_lines(Impact(impact.verdict, warnings=warnings))
     return ["", "Warnings:", *lines] if lines else []

@@ -78,6 +78,7 @@ def impact_lines(impact: Impact) -> list[str]:
         if impact.verdict is not Verdict.NO_CHANGE
     ]
     lines += [line for change in impact.changes for line in _as_list_items(change_lines(change))]
+    lines += [f"- {note.message}" for note in impact.notes]
     lines += [f"- WARN {warning.code}: {mask_text(warning.message)}" for warning in impact.warnings]
     return [*map(single_line, lines)]
 

@@ -14,7 +14,7 @@ from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Setti
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.ports import Repository
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 
@@ -215,6 +215,15 @@ def codes(report: Report) -> list[str]:
     for workload in report.workloads:
         problems += [*workload.notes, *workload.problems, *workload.blocked]
     return sorted({problem.code for problem in problems})
+
+
+def list_warnings(report: Report) -> set[str]:
+    """Return the codes of the warnings that the terminal, the log and the dashboard show for a pass."""
+    warnings = [*report.warnings]
+    for workload in report.workloads:
+        warnings += [note for note in workload.notes if note.code not in ROUTINE_NOTES]
+        warnings += workload.impact.warnings if workload.impact else ()
+    return {warning.code for warning in warnings}
 
 
 REJECT_MAIN_HOOK = 'case "$1" in refs/heads/main) echo "changes need a review" >&2; exit 1;; esac'

@@ -196,7 +196,11 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
     if kind.parallel.keeps_name():
         message = f"DOWNTIME: the pods of {new.key.name} stop before their replacements start"
     warnings = [warning for warning in impact.warnings if warning.code not in _IN_PLACE_WARNINGS]
-    warnings.append(Problem(code="SECOND_OBJECT", message=message))
+    cost = Problem(code="SECOND_OBJECT", message=message)
+    if warning_text is _STOPPED or kind.parallel.keeps_name():
+        warnings.append(cost)
+    else:
+        impact = replace(impact, notes=(cost,))
     return replace(
         impact, verdict=Verdict.RESTART, components=components, warnings=tuple(warnings), surge=surge
     )
@@ -208,7 +212,7 @@ _ADDED = (
     "{} starts in parallel to stable: up to {} and {} are ADDED at the peak. An abort or a rollback can need "
     "more"
 )
-"""The warning about the extra capacity. Takes the components that start, and the peak pods and GPUs."""
+"""The note about the extra capacity. Takes the components that start, and the peak pods and GPUs."""
 _REPLACED = "{} starts in rounds, as stable gives up replicas: up to {} and {} are ADDED at the peak"
 _STOPPED = "DOWNTIME: stable stops before {} starts. Up to {} and {} are ADDED"
 _IN_PLACE_WARNINGS = ("WORKERS_ROLL_TOGETHER", "NO_POD_RESTARTS", "MOVES_AS_A_WHOLE")

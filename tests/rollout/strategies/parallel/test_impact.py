@@ -11,7 +11,7 @@ def lines(stage: GraphStage) -> list[str]:
 
 
 def added(stage: GraphStage) -> str:
-    (message,) = [warning.message for warning in impact(stage).warnings if warning.code == "SECOND_OBJECT"]
+    (message,) = [note.message for note in impact(stage).notes if note.code == "SECOND_OBJECT"]
     return message
 
 
