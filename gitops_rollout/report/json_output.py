@@ -224,7 +224,7 @@ def policies_json(origins: Mapping[WorkloadKey, Iterable[FieldOrigin]]) -> Json:
 
 
 def history_json(published: PublishedState) -> list[Object]:
-    """Serialize a workload's recorded revisions, newest first."""
+    """Serialize a workload's recorded revisions, newest first. `object` is empty unless one has its own."""
     state = published.file.state
     rejected: dict[str | None, str] = {}
     if state.rejected is not None:
@@ -242,6 +242,7 @@ def history_json(published: PublishedState) -> list[Object]:
             "digest": revision.digest,
             "commit": revision.commit,
             "role": roles.get(revision.id, ""),
+            "object": graph.name if (graph := state.graph(revision.id)) else "",
         }
         for revision in reversed(published.history.revisions)
     ]

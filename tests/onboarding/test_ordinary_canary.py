@@ -1,5 +1,7 @@
 """A sound workload under the policy of `init` rolls out without a single warning."""
 
+import re
+
 import pytest
 import yaml
 
@@ -35,7 +37,7 @@ def make_sound(value):
     ],
     ids=["Deployment", "ModelServing", "graph"],
 )
-def test_no_command_warns(user, spec, others):
+def test_commands_name_the_new_object_and_do_not_warn(user, spec, others):
     spec = dump(make_sound(yaml.safe_load(spec)))
     user.has({"specs/chat.yaml": spec, **others})
     user("init")
@@ -47,6 +49,9 @@ def test_no_command_warns(user, spec, others):
         assert "warning" not in (result.out + result.err).lower()
     (gate,) = user.gates().values()
     assert ("are ADDED" in " ".join(gate.split()), "WARN" in gate) == (True, False)
+    new = user("history", "chat", "-o", "json").json["revisions"][0]
+    for text in (gate, user("history", "chat").out):
+        assert re.search(rf"{new['revision']} \([^)]*\), object {new['object']}", " ".join(text.split()))
 
 
 def test_no_pass_of_an_observed_deployment_warns(tmp_path):

@@ -18,6 +18,8 @@ def show_history(published: PublishedState, events: Sequence[Event]) -> None:
     for row in history_json(published):
         role = "new" if row["role"] == "offered" else row["role"]
         revision = describe_revision_by_id(published.history, str(row["revision"]))
+        if row["object"]:
+            revision += f", object {row['object']}"
         show_line(f"{row['number']!s:<6}  {role!s:<9}  {revision}")
     show_line("`rollback --to` takes a number, a revision or a unique prefix.", "dim")
     show_line("")

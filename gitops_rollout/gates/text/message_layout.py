@@ -225,10 +225,12 @@ def _revision_lines(context: GateContext, gate: Gate) -> Iterator[str]:
     roles = {state.candidate: "candidate", state.stable: "stable"}
     yield "Revisions:"
     for revision in filter(None, dict.fromkeys((state.stable, state.candidate, gate.revision))):
+        graph = state.graph(revision)
+        runs_as = f", object {graph.name}" if graph else ""
         description = (
-            f"{context.revision_description}{authorship}"
+            f"{context.revision_description}{runs_as}{authorship}"
             if revision == gate.revision
-            else describe_revision_by_id(context.history, revision)
+            else describe_revision_by_id(context.history, revision) + runs_as
         )
         yield f"- {roles.get(revision, 'new revision')}: {description}"
 

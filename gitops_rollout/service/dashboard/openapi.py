@@ -73,6 +73,7 @@ def _schemas() -> dict[str, Any]:
                 "digest": {"type": "string"},
                 "commit": {"type": "string"},
                 "role": {"type": "string"},
+                "object": {"type": "string"},
             }
         ),
     }
