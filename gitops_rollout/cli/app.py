@@ -38,10 +38,11 @@ def main(
         ),
     ] = False,
 ) -> None:
-    """Roll out Kthena and Dynamo workloads from Git, one pull request per step.
+    """Roll out LLM servers from Git: Deployments, Kthena and Dynamo workloads.
 
     You commit specs to the source. Each pass publishes them to the output branch, which Argo CD or Flux
-    applies. A change that restarts pods is published in steps, and you approve a step by merging its gate.
+    applies. A change that restarts pods is published in steps, and you approve a step by merging its gate, a
+    pull request.
 
     To get started:
       gitops-rollout init

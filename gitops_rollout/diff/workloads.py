@@ -53,8 +53,8 @@ from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
 
 _ROUTE_NEEDS_CLUSTER = Problem(
     code="ROUTE_NEEDS_CLUSTER",
-    message="with a route, a Deployment's first rollout is held until the service can read its pods' labels. "
-    "Add `cluster:` to the settings, or do that one rollout without a route",
+    message="if this Deployment has had no rollout yet, its first one is held until the service can read its "
+    "pods' labels. In that case add `cluster:` to the settings, or do that one rollout without a route",
 )
 
 

@@ -60,3 +60,7 @@ def test_the_overview_lists_each_command_on_one_line():
 
 def test_a_group_without_a_command_prints_its_help():
     assert "approve" in run("gate").out
+
+
+def test_help_names_every_kind():
+    assert "Deployments, Kthena and Dynamo" in run("--help").out

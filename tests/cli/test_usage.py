@@ -80,7 +80,7 @@ def test_other_branches_and_paths_can_be_named(team: Team) -> None:
     team.commit({"deep/chat.yaml": serving()})
     result = team("once", "--path", "specs/deep", "--output-branch", "rendered")
     assert result.code == 0
-    assert "✔ 1 healthy" in team("status", "--output-branch", "rendered").out
+    assert "✔ 1 not observed" in team("status", "--output-branch", "rendered").out
 
 
 def test_a_second_pass_has_nothing_to_do(stable: Team) -> None:

@@ -117,6 +117,8 @@ def test_a_deployments_route_needs_a_cluster(tmp_path, workload, fields, pipelin
     assert (
         len(warnings(tmp_path / "specs", files(workload, fields), "ROUTE_NEEDS_CLUSTER", *options)) == warns
     )
+    lines = run("validate", tmp_path / "specs", *options).err.splitlines()
+    assert [line.split()[0] for line in lines if "ROUTE_NEEDS_CLUSTER" in line] == ["note"] * warns
 
 
 def test_status_warns_of_a_workload_at_rest_and_succeeds(tmp_path):

@@ -145,7 +145,9 @@ def show_problems(
     for warning in listed:
         count = omitted[warning.code]
         suffix = f" (and {count} more; all of them: gitops-rollout validate)" if count else ""
-        show_warning(f"{warning}{suffix}")
+        # `validate` reads no output, so it cannot know whether this one still applies.
+        label = "note" if warning.code == "ROUTE_NEEDS_CLUSTER" else "warning"
+        show_message(label, single_line(f"{warning}{suffix}"))
     refused = [problem for problem in dict.fromkeys(problems) if problem not in shown]
     for problem in refused:
         show_message("refused", single_line(str(problem)))

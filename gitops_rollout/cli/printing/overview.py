@@ -32,6 +32,14 @@ class Line:
     """Additions to the text. Each is shown only if it fits as a whole."""
     below: str = ""
     """A second line."""
+    is_observed: bool = True
+    """Whether its pods were read."""
+
+    @property
+    def health_label(self) -> str:
+        """As on the dashboard, a workload counts as healthy only if its pods were read."""
+        health = self.view.health
+        return "not observed" if health is Health.HEALTHY and not self.is_observed else health.label.lower()
 
     @property
     def name(self) -> str:
@@ -112,12 +120,10 @@ def _show_line(line: Line, indent: str, cells: str, *, wraps: bool) -> None:
 
 def show_totals(lines: Sequence[Line]) -> None:
     """Print the number of workloads of each health. This also explains the symbols."""
-    counts = Counter(line.view.health for line in lines)
-    totals = [
-        Text(plain(f"{mark} {counts[health]} {health.label.lower()}"), colour)
-        for health, (mark, colour) in HEALTH_MARKS.items()
-        if counts[health]
-    ]
+    totals = []
+    for health, (mark, colour) in HEALTH_MARKS.items():
+        counts = Counter(line.health_label for line in lines if line.view.health is health)
+        totals += [Text(plain(f"{mark} {count} {label}"), colour) for label, count in sorted(counts.items())]
     line = Text()
     for total in totals:
         if line and len(line) + len(_GAP) + len(total) > width():

@@ -21,11 +21,15 @@ class PipelineStatus:
 
     @property
     def lines(self) -> list[Line]:
-        views = map(self.formatter.view, self.report.workloads)
-        now = self.formatter.now
-        return [
-            Line(self.report.pipeline, view, view.cause_at(now), describe_briefly(view)) for view in views
-        ]
+        lines = []
+        for workload in self.report.workloads:
+            view = self.formatter.view(workload)
+            cause = view.cause_at(self.formatter.now)
+            is_observed = workload.seen.observed_pods is not None
+            lines.append(
+                Line(self.report.pipeline, view, cause, describe_briefly(view), is_observed=is_observed)
+            )
+        return lines
 
 
 def show_overview(

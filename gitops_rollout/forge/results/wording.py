@@ -13,6 +13,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, find_room_wait
+from gitops_rollout.rollout.phases.observation.start_errors import has_ended
 from gitops_rollout.rollout.state.facts import ObservedPod, StartError
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import State
@@ -81,8 +82,9 @@ def _hash_words(message: str) -> str:
 
 
 def describe_start_error(pod: ObservedPod, subject: str) -> str:
+    heading, fault = ("Pod down", "has stopped") if has_ended(pod) else ("Cannot start", "does not start")
     return (
-        f"**Cannot start:** {subject} has a pod that does not start: {quote(str(pod.start_error), 500)}. "
+        f"**{heading}:** {subject} has a pod that {fault}: {quote(str(pod.start_error), 500)}. "
         "If that lasts, the revision is rolled back. To stop it now, comment `/rollout abort`."
     )
 

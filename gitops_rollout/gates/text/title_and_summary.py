@@ -85,11 +85,9 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
     if gate.step in titles:
         return titles[gate.step]
     moves = _describe_shift(context, gate) if gate.partition is None else _short_replica_share(context, gate)
-    if (
-        (traffic := _included_traffic(context, gate)) is not None
-        and traffic.weight
-        and moves != _ALL_REPLICAS
-    ):
+    traffic = _included_traffic(context, gate)
+    implied_weight = 100 if moves == _ALL_REPLICAS else 0
+    if traffic is not None and traffic.weight not in (None, implied_weight):
         moves += f", {traffic.weight}% of traffic"
     step = f"{name} {step_position(context, gate)}"
     if later := later_approved_steps(context, gate):  # a group's table shows only the title

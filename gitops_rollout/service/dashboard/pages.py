@@ -49,7 +49,7 @@ def _environment() -> Environment:
         "short_merge": partial(
             re.sub, r"^Merge (?:branch )?\S+/gate/\S+/\d+-(\S+)-\w+\b.*", r"Merge gate \1"
         ),
-        "without_badge": partial(re.sub, r"^needs approval: ", "waiting at "),
+        "without_badge": partial(re.sub, r"^needs approval: ", "next: "),
         "timed": _mark_times,
         "kind": lambda short: getattr(kind_named(short), "kind", short),
         "without_mail": partial(re.sub, r" <[^<>]*>", ""),

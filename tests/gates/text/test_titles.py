@@ -3,11 +3,17 @@
 import pytest
 import yaml
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.changed_settings import describe_changed_field, describe_changed_setting
+from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.title_and_summary import gate_title
 from gitops_rollout.report.workload_view import view_of
 from tests import gitrepo
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
+from tests.rollout.support import graphs
+from tests.rollout.support.observed import NEW, attached
+from tests.rollout.support.routed import step
 
 
 def shell(script):
@@ -91,3 +97,19 @@ def test_a_gate_with_the_title_of_an_earlier_release_stays_open(tmp_path, monkey
     world.commit({"specs/other.yaml": serving("other")})
     world.settle()
     assert (last_commit(world, "%H %s"), "(args 16384)" in before) == (before, True)
+
+
+@pytest.mark.parametrize(
+    ("weight", "share"), [(25, "all replicas, 25% of traffic →"), (100, "all replicas →")]
+)
+def test_a_title_with_all_replicas_shows_partial_traffic(weight, share):
+    steps = [step(f"{percent}%", weight=percent) for percent in sorted({weight, 100})]
+    sizes = dict.fromkeys(graphs.SIZES, 1)
+    stage = (
+        attached(graphs.policy(*steps, proof=Proof.CLUSTER), sizes).source(graphs.graph(NEW, sizes)).settle()
+    )
+    plan = stage.last.plan
+    context = GateContext(
+        plan.state, None, "", "", stage.kind.under(plan.state.strategy), plan.pruned_history
+    )
+    assert share in gate_title("chat", stage.gate, context)

@@ -285,6 +285,10 @@ def _describe_missed_deadline(inputs: PlanInput, builder: PlanBuilder, health: H
         return f"was not serving at its progress deadline{_describe_delay(inputs, builder, health)}"
     finding = inputs.observation.findings.get(LIVE)
     detail = f": {finding.description}" if finding else ""
+    # Only its latest commit may be missing, while the pods of an earlier one fail.
+    is_blocked = start_errors.list_blocked_pods(builder.state, inputs.observation, inputs.now)
+    if is_blocked or any(pod.crash for pod in health.watched):
+        detail += f"; it was not serving either{_describe_delay(inputs, builder, health)}"
     return f"was not applied to the cluster by its progress deadline{detail}"
 
 

@@ -30,8 +30,13 @@ def list_blocked_pods(state: State, seen: Observation, now: datetime) -> list[Ob
     return sorted(pods, key=lambda pod: (not (pod.start_error and pod.start_error.is_definite), pod.name))
 
 
+def has_ended(pod: ObservedPod) -> bool:
+    """Return whether a blocked pod did start, and now keeps its controller from creating another."""
+    return pod.reason in ("Evicted", "Completed")
+
+
 def describe_blocked(pod: ObservedPod) -> str:
-    return f"pod {pod.name} cannot start: {pod.start_error}"
+    return f"pod {pod.name} {'is down' if has_ended(pod) else 'cannot start'}: {pod.start_error}"
 
 
 def record_start_errors(inputs: PlanInput, state: State, health: Health) -> Health:
