@@ -1,4 +1,4 @@
-"""A commit that changes the pods' port rolls out behind an HTTPRoute, without an edit of `init`'s policy."""
+"""A commit that changes the pods' port rolls out behind a route, without an edit of `init`'s policy."""
 
 import pytest
 import yaml
@@ -21,6 +21,12 @@ def frontend(kind, **ports):
     return yaml.safe_dump(value)
 
 
+def serving_with(**container):
+    value = yaml.safe_load(SERVING)
+    value["spec"]["template"]["roles"][0]["entryTemplate"]["spec"]["containers"][0] |= container
+    return yaml.safe_dump(value)
+
+
 def moving(*manifests):
     return manifests, [
         text.replace("Port: 8000", "Port: 8080").replace("r: 8000", "r: 8080") for text in manifests
@@ -40,6 +46,11 @@ COMMITS = {
     "untyped-frontend": ([frontend("")], [frontend("", http=8080)]),
     "service": moving(SERVING, *BY_SERVICE),
     "service-to-proxy": moving(PROXIED, *BY_SERVICE),
+    "service-route-to-proxy": moving(PROXIED, BY_SERVICE[0]),
+    "service-route-two-ports": moving(
+        serving_with(ports=[{"containerPort": 8000}, {"containerPort": 5557}]), BY_SERVICE[0]
+    ),
+    "service-route-no-port": moving(serving_with(ports=[]), BY_SERVICE[0]),
     "pool": moving(SERVING, *BY_POOL, ROUTE),
     "pool-to-proxy": moving(PROXIED, *BY_POOL, ROUTE),
 }
@@ -50,7 +61,8 @@ COMMITS = {
 def test_each_revision_is_reached_on_its_own_port(user, tmp_path_factory, name):
     before, after = ({"specs/all.yaml": "---\n".join(texts)} for texts in COMMITS[name])
     user.write(before)
-    (workload,) = user.init("--gateway", "gateways/edge", "--gateway-implementation", "istio")["workloads"]
+    gateway = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
+    (workload,) = user.init(*(() if name.startswith("service-route") else gateway))["workloads"]
     world = World(tmp_path_factory.mktemp("world"))
     world.commit(before | {workload["file"]: (user.checkout / workload["file"]).read_text()})
     world.poll()

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, count
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, without
 from gitops_rollout.api.policy.gateway import SERVICE_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
@@ -71,6 +71,7 @@ def find_service_routes(finder: RouteFinder, spec: Spec, frontends: Collection[s
     # Each revision gets a Service of its own, which must not lead past a proxy.
     if proxy := _choose_proxy_port([services[name] for name in names], proxies.values(), pod_ports, ports):
         settings["targetPort"] = proxy
+    settings = _without_implied_port(settings, [services[name] for name in names], pod_ports, endpoint)
     if component == kind.entry_component(spec.text) and component not in frontends:
         del settings["component"]
     if names := list(dict.fromkeys(filter(None, (endpoint.service, *names)))):
@@ -160,6 +161,16 @@ def _choose_proxy_port(
     """Return a proxy's port, unless clients can call the engine itself anyway."""
     targets = (pods.resolve(target_of(port)) for service in services for port in list_client_ports(service))
     return None if any(port in engine_ports for port in targets) else next(chain(*proxies), None)
+
+
+def _without_implied_port(
+    settings: Object, services: Sequence[Object], pods: PodPorts, endpoint: Endpoint
+) -> Object:
+    """Leave out a `targetPort` that each pass can read from the Services. A written one would go stale."""
+    entries = (entry for service in services for entry in sequence(at(service, "spec", "ports")))
+    targets = {pods.resolve(target_of(entry)) for entry in entries}
+    is_implied = targets == {settings.get("targetPort")} and not endpoint.service
+    return without(settings, ("targetPort",)) if is_implied else settings
 
 
 def _choose_port(template: Object | None, services: Sequence[Object]) -> Object:
