@@ -12,6 +12,7 @@ from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.onboarding.proposal.layout import dns_label, sample_rank
 from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.semantics.flux_variables import Variables, map_strings
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.helm.release import resolve_path
@@ -25,7 +26,6 @@ _SYNC_KIND = re.compile(
     rb"^ *(- )?apiVersion: .?(kustomize\.toolkit\.fluxcd|argoproj)\.io/\S*\s+kind: .?(App|Kus)(?!Pro)",
     re.MULTILINE,
 )
-_VARIABLE = re.compile(r"(?<!\$)\$\{(\w+)(?::?[-=][^${}]*)?\}")
 
 
 @dataclass(frozen=True, eq=False)
@@ -230,11 +230,12 @@ class SyncGraph:
             if at(reference, "kind") == "ConfigMap" and (found := self.find_manifest(parent, reference)):
                 variables |= {} if "sops" in found.value else mapping(found.value.get("data"))
         variables |= mapping(at(parent.source, "postBuild", "substitute"))
+        known = Variables({name: text(value) or None for name, value in variables.items()}, is_complete=False)
         return [
             Built(
                 file,
                 with_at(
-                    _substitute(value, variables),
+                    map_strings(value, lambda string: known.substitute(string)[0]) if variables else value,
                     ("metadata", "namespace"),
                     key_of(value, parent.namespace or key_of(parent.syncer).namespace).namespace,
                 ),
@@ -281,13 +282,3 @@ def _list_applied(target: Target, written: Built) -> list[Object]:
         values = (value for file, value in target.objects if file == written.file)
         return [value for value in values if (value.get("kind"), key_of(value).name) == (key.kind, key.name)]
     return [written.value]
-
-
-def _substitute(value: Json, variables: Object) -> Json:
-    if isinstance(value, dict):
-        return {name: _substitute(member, variables) for name, member in value.items()}
-    if isinstance(value, list):
-        return [_substitute(member, variables) for member in value]
-    if isinstance(value, str):
-        return _VARIABLE.sub(lambda match: text(variables.get(match[1])) or match[0], value)
-    return value
