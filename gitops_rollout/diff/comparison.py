@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.diff.changed_builds import read_changed
+from gitops_rollout.diff.hand_over import warn_of_ignored_edits
 from gitops_rollout.diff.locations import Location
 from gitops_rollout.diff.objects import Action, ObjectChange, compare_objects, note_versioned
 from gitops_rollout.diff.read_side import SideReader
@@ -88,6 +89,7 @@ def compare_locations(reader: SideReader, old: Location, new: Location, *, build
         )
         if warning not in not_compared and not (lists_secrets and warning.code == "SECRET_NOT_PUBLISHED")
     ]
+    warnings += after.with_prefix(warn_of_ignored_edits(old, new, before.source, after.source))
     return Comparison(
         before.source, after.source, workloads, objects, tuple(errors), warnings, not_compared, len(skipped)
     )

@@ -1,6 +1,8 @@
-"""Review a hand-over from the sync objects that a repository declares, for `init` and `validate`."""
+"""Review a hand-over from the sync objects that a repository declares, for `init`, `validate` and `diff`."""
 
-from gitops_rollout.api.json_values import Object
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.diff.locations import Location
@@ -12,7 +14,14 @@ from gitops_rollout.passthrough.sync_review import SyncReview, Transfer, key_of_
 from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.sync_folders import SyncFolders
-from gitops_rollout.source.sync_overlays import find_overlays, list_reproduced, title_of
+from gitops_rollout.source.sync_overlays import (
+    REPLACES,
+    find_overlays,
+    list_reproduced,
+    list_sources,
+    title_of,
+    translate_edits,
+)
 
 
 def review_repository(folders: SyncFolders, pipeline: Pipeline, source: Source) -> SyncReview:
@@ -80,3 +89,39 @@ def warn_of_holds(reader: SideReader, location: Location, side: Side) -> list[Pr
         for transfer in review.transfers
         for hold in review.find_holds(transfer)
     ]
+
+
+def warn_of_ignored_edits(old: Location, new: Location, before: Source, after: Source) -> Iterator[Problem]:
+    """Warn of a change to a sync object if the overlay that replaces it stays the same."""
+    overlays = {
+        folder: overlay
+        for folder, overlay in after.overlays.items()
+        if at(overlay, "metadata", "annotations", REPLACES) and before.overlays.get(folder) == overlay
+    }
+    if not overlays:
+        return
+    try:
+        earlier = {
+            (file, title_of(syncer)): syncer for file, syncer in SyncFolders(old.tree, old.commit).declared
+        }
+        declared = SyncFolders(new.tree, new.commit).declared
+    except BadSettings:  # `validate` reports the unreadable file
+        return
+    for file, syncer in declared:
+        title = title_of(syncer)
+        for folder in find_overlays(syncer, overlays):
+            was = _collect_edits(earlier.get((file, title), syncer), folder)
+            now = _collect_edits(syncer, folder)
+            if fields := sorted(name for name in was | now if was.get(name) != now.get(name)):
+                message = (
+                    f"the pipeline ignores this change to {', '.join(fields)} of {title}. "
+                    f"Make it in the kustomization of {folder}, which replaces that object"
+                )
+                yield Problem(file=file, code="OVERRIDE_IGNORED", message=message)
+
+
+def _collect_edits(syncer: Object, folder: str) -> Object:
+    edits: Object = {"postBuild": at(syncer, "spec", "postBuild")}
+    for source in list_sources(syncer):
+        edits.update(translate_edits(source, folder))
+    return edits

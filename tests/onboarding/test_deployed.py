@@ -386,3 +386,16 @@ def test_error_of_a_failed_release_is_shown(user):
         CHART | {"charts/llm/templates/all.yaml": '{{ fail "no model" }}', "releases/chat.yaml": release}
     )
     assert "no model" in run("init").err
+
+
+def test_diff_warns_of_an_edit_to_a_replaced_sync_object(user):
+    files = flux_layout(server())
+    user.has(files)
+    user.init("--commit")
+    written = files["apps/ai/chat/ks.yaml"]
+    for edited, warns in (
+        (written.replace("prune: true", "prune: false"), False),
+        (written.replace("team: ml", "team: ops"), True),
+    ):
+        user.has({"apps/ai/chat/ks.yaml": edited})
+        assert ("commonMetadata of Kustomization/chat" in user("diff", "HEAD~1", "HEAD").err) == warns
