@@ -57,7 +57,10 @@ _BUILT_IN: Sequence[tuple[Api, Object]] = (
 """A model's list entry does not tell its kind, so these are tried in order until one fits."""
 _MADE_UP_MODEL = "gitops-rollout-no-such-model"
 _KEY_REMEDY = "name a file with its current API key under cluster.probeKeys in the settings"
-_NETWORK_REMEDY = "run the service in the cluster, and let network policies admit it to the pod's port"
+_NETWORK_REMEDY = (
+    "run the service in the cluster, and let network policies admit it to the pod's port, "
+    "also its own (in the chart: networkPolicy.extraEgress)"
+)
 
 
 @dataclass(frozen=True, slots=True)
