@@ -47,6 +47,7 @@ from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
 from gitops_rollout.source.lint.policy import field_of, find_field_origins, lint_document
 from gitops_rollout.source.lint.readiness import warn_of_missing_probe
 from gitops_rollout.source.lint.second_graph import warn_of_second_graph
+from gitops_rollout.source.lint.unsafe_defaults import warn_of_unsafe_defaults
 from gitops_rollout.source.opt_in import object_key_of
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
@@ -204,6 +205,9 @@ class Side:
             kind, spec = self.source.kinds[key.kind], self.source.specs[key]
             yield from self.with_prefix(warn_of_abrupt_stop(kind, merged_policy.policy, spec))
             yield from self.with_prefix(warn_of_second_graph(self.source, key, merged_policy.policy))
+            has_cluster = self.source.has_metrics is not None and self.source.allows_cluster_proof
+            for warning in warn_of_unsafe_defaults(merged_policy.policy, has_cluster=has_cluster):
+                yield replace(warning, message=f"{workload_ref(key)}: {warning.message}")
             if gateway := merged_policy.policy.gateway:
                 unattached, _ = forecast_attachments(self.source, key, gateway, self.references)
                 yield from self.with_prefix(unattached)

@@ -8,7 +8,7 @@ This module only builds queries and descriptions. The `analysis` package runs an
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from math import inf, isfinite
 
@@ -107,6 +107,8 @@ class Check:
     probe: Probe | None = None
     """Set for the probe, an external check before traffic that the service reports itself."""
     low_traffic: LowTraffic = LowTraffic.HOLD
+    holds_by_default: bool = field(default=False, compare=False, repr=False)
+    """Whether its document leaves out `onFailure`. Only `validate` reads this, so it is not stored."""
 
     def __post_init__(self) -> None:
         fault = next(self._faults(), "")

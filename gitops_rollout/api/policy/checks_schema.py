@@ -235,6 +235,7 @@ def check_from_model(model: CheckModel) -> Check:
         maximum=maximum,
         minimum=model.minimum,
         on_failure=OnFailure(model.on_failure) if model.on_failure else OnFailure.HOLD,
+        holds_by_default=model.on_failure is None,
         warmup=model.warmup,
         min_requests=model.min_requests,
         low_traffic=LowTraffic(model.low_traffic or LowTraffic.HOLD),
