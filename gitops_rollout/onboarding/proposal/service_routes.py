@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain, count
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, without
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.gateway import SERVICE_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
