@@ -50,7 +50,13 @@ COMMITS = {
     "service-route-two-ports": moving(
         serving_with(ports=[{"containerPort": 8000}, {"containerPort": 5557}]), BY_SERVICE[0]
     ),
-    "service-route-no-port": moving(serving_with(ports=[]), BY_SERVICE[0]),
+    "service-route-no-port": [
+        [
+            serving_with(ports=[], args=[f"--port={port}"]),
+            service({"app": "chat"}, ports=[{"port": 80, "targetPort": port}]),
+        ]
+        for port in (8000, 8080)
+    ],
     "pool": moving(SERVING, *BY_POOL, ROUTE),
     "pool-to-proxy": moving(PROXIED, *BY_POOL, ROUTE),
 }

@@ -16,4 +16,4 @@ WAITING = {"for", "since", "who", "how", "command", "back"}
 IMPACT = {"verdict", "components", "changes", "warnings"}
 COMPONENT = {"name", "verdict", "pods", "gpus", "part"}
 CHANGE = {"path", "old", "new", "note"}
-REVISION = {"revision", "number", "digest", "commit", "role"}
+REVISION = {"revision", "number", "digest", "commit", "role", "object"}
