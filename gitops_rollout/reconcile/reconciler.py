@@ -55,6 +55,7 @@ from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, wi
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
+from gitops_rollout.reconcile.objects.open_variables import VariableGuard
 from gitops_rollout.reconcile.objects.passthrough import (
     PassOutcome,
     object_path,
@@ -537,6 +538,8 @@ class Reconciler:
         policies = PolicyExtender(snapshot, states)
         passthrough, unneeded_copies = policies.extend(passthrough, leaving)
         files_to_remove |= unneeded_copies
+        variables = VariableGuard(snapshot)
+        passthrough = variables.hold(passthrough)
         workloads_changed = any(staged.has_changes for staged in decisions.staged)
         outcome = PassOutcome(
             workload_folders,
@@ -560,10 +563,11 @@ class Reconciler:
         rewritten = services.rewrite_desired(autoscalers.rewrite_desired(passthrough))
         rewritten = keep_running_templates(rewritten, snapshot.output)
         files, warnings = passthrough_files(rewritten, snapshot.output, outcome, complete)
-        decisions.awaits_sync = mover.awaits_sync
+        decisions.awaits_sync = mover.awaits_sync or variables.awaits_sync
         warnings = (
             *warnings,
             *mover.warnings,
+            *variables.warnings,
             *user_routes.warnings,
             *policies.warnings,
             *duplicates.values(),
