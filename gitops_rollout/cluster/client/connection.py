@@ -6,13 +6,15 @@ It loads credentials, puts a deadline on each request, honours Retry-After, and 
 The API server's `Retry-After` is obeyed for up to an hour, with up to four attempts per call.
 """
 
+import json
 import re
 from collections.abc import Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from copy import deepcopy
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from threading import Thread
 from typing import Any
 from urllib.parse import quote
@@ -21,7 +23,7 @@ from kubernetes.client import ApiClient, Configuration
 from kubernetes.config import load_incluster_config, load_kube_config
 from kubernetes.config.config_exception import ConfigException
 from kubernetes.dynamic import DynamicClient
-from kubernetes.dynamic.discovery import LazyDiscoverer
+from kubernetes.dynamic.discovery import CacheEncoder, LazyDiscoverer
 from kubernetes.dynamic.exceptions import (
     DynamicApiError,
     ForbiddenError,
@@ -59,6 +61,15 @@ class _Discoverer(LazyDiscoverer):
         if sought is None or self._may_serve(*sought):
             super().invalidate_cache()  # type: ignore[no-untyped-call]
 
+    def _write_cache(self) -> None:
+        """Clients share the file. The library writes it in place, and logs an error for half of one."""
+        file = Path(self.client.cache_file)
+        with suppress(OSError, RuntimeError):  # another thread may be changing the cache
+            content = json.dumps(self._cache, cls=CacheEncoder)
+            with NamedTemporaryFile("w", dir=file.parent, delete=False) as temporary:
+                temporary.write(content)
+            Path(temporary.name).replace(file)
+
     def _may_serve(self, path: str, kind: str) -> bool:
         try:
             listed = self.client.request("get", path)
@@ -74,6 +85,7 @@ class BoundedClient(DynamicClient):
 
     def __init__(self, client: ApiClient, cache: str, timeout_seconds: int) -> None:
         self._timeout_seconds = timeout_seconds
+        self.cache_file = cache
         super().__init__(client, cache_file=cache, discoverer=_Discoverer)  # type: ignore[no-untyped-call]
 
     def request(self, method: str, path: str, body: Any = None, **params: Any) -> Any:

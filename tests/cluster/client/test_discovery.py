@@ -29,3 +29,15 @@ def test_missing_kind_keeps_the_discovery_cache_until_it_is_installed(server, tm
     assert list_in_new_pass("late.example.com/v1", "Widget") == ()
     define_kind(server, "late.example.com/v1", "Gadget")
     assert list_in_new_pass("late.example.com/v1", "Gadget") == ()
+
+
+def test_reader_of_the_cache_never_meets_a_half_written_file(server, tmp_path):
+    (tmp_path / "kubeconfig").write_text(json.dumps(server.kubeconfig()))
+    settings = ClusterSettings("test", str(tmp_path / "kubeconfig"))
+    with closing(KubernetesCluster(settings, tmp_path, 60)) as cluster:
+        cluster.listed("v1", "Pod", "default", {})
+        before = (tmp_path / "discovery.json").read_text()
+        with (tmp_path / "discovery.json").open() as reader:
+            cluster.listed("batch/v1", "Job", "default", {})
+            is_intact = reader.read() == before
+    assert is_intact
