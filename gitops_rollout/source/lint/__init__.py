@@ -9,4 +9,5 @@ of the source, such as one that was written for Flux or Argo CD.
   cut requests when they stop. `timeouts` finds timeouts that do not apply.
 - Two revisions at once: `side_by_side` finds obstacles in the pods, and `second_graph` in other objects.
   `capacity` finds limits that cannot work as written.
+- Hand-written policies: `unsafe_defaults` finds protections that `init` would have written.
 """
