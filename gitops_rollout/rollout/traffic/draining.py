@@ -337,6 +337,10 @@ def _lower_traffic(inputs: PlanInput, builder: PlanBuilder, weight: int) -> Plan
 def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Move the traffic at the deadline or when the candidate fails, but not to a stable that cannot serve."""
     state, overdue = builder.state, is_overdue(inputs, builder)
+    if stable_capacity.awaits_unseen_load(inputs, builder):
+        if overdue:
+            return start_wait(inputs, stable_capacity.continue_restoring(inputs, builder))
+        return builder.note("STABLE_EMPTY", _MAY_BE_LOADING)
     # Stable's routers cannot serve until they are bound again.
     gives_way = _has_candidate_failed(inputs, builder) and not is_stable_unbound(state)
     obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder)
@@ -415,6 +419,10 @@ def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBui
     return _lower_traffic(inputs, waiting, weight) if weight else waiting
 
 
+_MAY_BE_LOADING = (
+    "one of the two replicas may still be loading, so the other returns to stable only after "
+    "timeouts.rollback: traffic stays on the candidate"
+)
 _NOT_SERVING = "the candidate is not serving: its traffic goes to stable at once"
 _NO_ROOM = (
     "`capacity` leaves no room for both: the pods of {} stop at once. Stable serves with fewer replicas "

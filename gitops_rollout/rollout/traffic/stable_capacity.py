@@ -11,6 +11,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -81,8 +82,28 @@ def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if rejected is not None and rejected.why == "failed" and not rejected.said:
         return False
     # If the cluster was not read, the next pass finds out under Cluster proof.
-    is_observed = bool(observation.answers)
-    return observation.is_replacing if is_observed else builder.policy.proof is Proof.CLUSTER
+    if observation.answers:
+        return observation.is_replacing
+    return builder.policy.proof is Proof.CLUSTER or _may_have_one_ready(inputs, builder)
+
+
+def _may_have_one_ready(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the second of two replicas may still load, so that reverting the first is an outage."""
+    state = builder.state
+    is_just_merged = builder.previous is not None and builder.previous.partition != state.partition
+    is_recent = inputs.now - parse_timestamp(state.since.changed) < builder.limits.reload
+    splits = routing.component_splits(inputs.kind, builder.history, state)
+    return (is_just_merged or is_recent) and routing.ReplicaSplit(total=2, stable=0) in splits.values()
+
+
+def awaits_unseen_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether all replicas are protected, and no cluster will show when the last one has loaded."""
+    if builder.policy.proof is Proof.CLUSTER or inputs.observation.answers or not builder.rolling_back:
+        return False
+    if not strategy_traits(inputs.kind).rolls_back_by_template:
+        return False
+    splits = routing.component_splits(inputs.kind, builder.history, builder.state)
+    return routing.ReplicaSplit(total=2, stable=2) in splits.values()
 
 
 def _revert_upper_half(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
