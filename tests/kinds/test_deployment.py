@@ -55,6 +55,7 @@ def test_only_a_change_in_meaning_is_a_revision(path, value, verdict):
     ("path", "value", "code"),
     [
         (("spec", "selector"), None, "REQUIRED"),
+        (("spec", "suspended"), True, "UNKNOWN_FIELD"),
         (("spec", "pasued"), True, "UNKNOWN_FIELD"),
         ((*CONTAINER, "readynessProbe"), {}, "UNKNOWN_FIELD"),
         (("spec", "minReadySeconds"), 600, "RANGE"),

@@ -19,6 +19,7 @@ from random import Random
 from unittest.mock import patch
 
 from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.reconcile import publisher
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.observer import observe_world
@@ -128,7 +129,10 @@ def _draw_everyday_events(rng, member, horizon):
     if rng.random() < 0.15:
         start = rng.choice((0, rng.randrange(horizon))) * _MINUTE
         schedule(start, "source", partial(commit, replicas=0))
-        schedule(start + rng.randint(5, 180) * _MINUTE, "source", partial(commit, replicas=None))
+        end = start + rng.randint(5, 180) * _MINUTE
+        schedule(end, "source", partial(commit, replicas=None))
+        if not is_parallel(world.written_policy.strategy):
+            member.burst.append(world.now + end)  # the replicas return on stable, and are updated again
     if rng.random() < 0.15:
         start = timedelta()
         for name in (THIRD, rng.choice((BEFORE, AFTER)), THIRD, AFTER)[: rng.randint(2, 4)]:

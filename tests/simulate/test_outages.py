@@ -11,7 +11,7 @@ from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeou
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.invariants.excuses import Excuse
-from gitops_rollout.simulate.source import THIRD
+from gitops_rollout.simulate.source import AFTER, THIRD
 from tests.drawn import LONG, SEED
 from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
 from tests.simulate.support.fleet import Fleet, Member
@@ -263,6 +263,17 @@ def test_a_freeze_stops_a_step_in_place_between_its_rounds():
     fleet.run(hours=3)
     assert member.world.snapshot.state.published.weight == 25
     assert_loses_only(fleet, member, loads=1)
+
+
+def test_a_scale_to_zero_during_the_last_drain_in_place_wakes_on_the_candidate():
+    fleet, member = start_routed_in_place(2, proof="Cluster", steps=["100%"])
+    world = member.world
+    fleet.run(hours=2, until=lambda: world.snapshot.state.published.weight == 100)
+    for replicas in (0, 2):
+        world.source_state = world.source.state(AFTER, replicas)
+        member.wake()
+        fleet.run(hours=1)
+    assert (fleet.violations, member.is_updated) == ([], True)
 
 
 def test_autoscaled_steps_get_no_route_without_a_cluster():

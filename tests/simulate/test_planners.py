@@ -130,6 +130,16 @@ def test_abort_under_manual_proof_waits_for_the_workers_that_stable_has_lost():
     assert_ends_on(abort, stable)
 
 
+def test_unobserved_abort_keeps_the_workers_that_exceed_the_count_in_the_source():
+    simulation = begin(planned_source(2, PARALLEL))
+    stable = run_until(simulation, lambda state: state.published.weight == 50).state.stable
+    simulation.world.set_load(8)
+    next(each for each in simulation._calm() if count_workers(each, stable) >= 4)
+    abort = start_abort(simulation.world)
+    assert min(count_workers(each, stable) for each in abort._calm()) >= 4
+    assert abort.world.snapshot.state.candidate is None
+
+
 @pytest.mark.parametrize(
     ("workers", "weight", "left", "stalled_folder"),
     [(2, 50, 1, None), (4, 25, 3, "capacity"), (4, 50, 2, "traffic"), (4, 100, 1, None)],

@@ -1,8 +1,8 @@
 """The title of a gate, and the summary at the top of its text.
 
-The summary is meant to be enough for a reviewer who reads no further. Its lines are "On merge", "Change",
-"Pods", "Checks", "On failure", "Next", "To abort" and "To decline"; a gate omits those that do not apply.
-
+The summary is meant to be enough for a reviewer who reads no further. Its lines are "Stopped", "On merge",
+"Change", "Pods", "Checks", "On failure", "Next", "To abort" and "To decline"; a gate omits those that do not
+apply.
 A gate without a partition moves no replicas.
 """
 
@@ -32,6 +32,7 @@ from gitops_rollout.gates.text.step_phrases import (
     version_names,
 )
 from gitops_rollout.gates.text.what_changes_section import describe_change
+from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
 from gitops_rollout.rollout.state.gate import (
     ATTACH,
@@ -61,6 +62,10 @@ from gitops_rollout.rollout.traffic.route_kinds import published_share, route_of
 
 STAYS = "the rollout then stays at its current step"
 _ALL_REPLICAS = "all replicas"
+_STOP_REASONS: Mapping[ApprovalLoss | None, str] = {
+    ApprovalLoss.ANSWERS_CHANGED: "the new version's answers differ from stable's; read the samples below",
+    ApprovalLoss.VECTORS_CHANGED: "the new version's vectors do not fit indexes that were built with stable",
+}
 
 
 def gate_title(name: str, gate: Gate, context: GateContext) -> str:
@@ -128,6 +133,7 @@ def summary_items(
             "without another pull request when the checks pass"
         )
     lines = {
+        "Stopped": _STOP_REASONS.get(context.state.approvals.loss, "") if advances else "",
         "On merge": on_merge,
         "Change": describe_change(context, gate) if advances else "",
         "Pods": effect.pods,
@@ -165,7 +171,8 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
         on_merge += f" (so far: {_in_replicas(so_far)})"
     if _approved_partition(context, gate) != gate.partition:
         at_once = describe_size_at(context.kind, context.state, gate.counts, gate.partition)
-        on_merge += f": first {at_once}, then the rest as `capacity` allows, without another gate"
+        limit = "capacity" if gate.goal is None else "maxUnavailable"
+        on_merge += f": first {at_once}, then the rest as `{limit}` allows, without another gate"
     if strategy_traits(context.kind).object_per_revision:
         weight = weight_during_round(context.kind, context.history, context.state, gate)
         if weight > context.state.published.traffic_percent:
@@ -177,7 +184,7 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
             f". {service_route.name_services(grown)} sends requests to the new pods as soon as they are "
             f"ready, so this merge approves their traffic: {published_share(grown)}% in all"
         )
-    return GateEffect(on_merge, describe_moved_pods(key, context, gate), follow_up)
+    return GateEffect(on_merge, describe_moved_pods(key, context, gate.undivided), follow_up)
 
 
 def _describe_checks(context: GateContext, gate: Gate) -> str:
@@ -270,7 +277,7 @@ def _approved_partition(context: GateContext, gate: Gate) -> Thresholds:
 
     Under Parallel with Cluster proof, that includes the part of the step that exceeds `capacity`.
     """
-    kind, state, partition = context.kind, context.state, gate.partition or {}
+    kind, state, partition = context.kind, context.state, gate.undivided.partition or {}
     if not strategy_traits(kind).object_per_revision or needs_merge(
         context, gate, gate.step, adds_replicas=True
     ):

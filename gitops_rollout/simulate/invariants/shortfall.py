@@ -121,7 +121,7 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
     holders = _find_holders(world, fleet)
     if world.ledger.careless_user:
         yield Excuse.CARELESS_USER, _LONGEST_ABSENCE
-    if not all(each.is_workload_applied and each.is_route_applied for each in (snapshot, *holders)):
+    if not all(map(_is_synced, (snapshot, *holders))):
         yield Excuse.SYNC_BEHIND, _LONGEST_STALL
     if holders:
         yield Excuse.MAKING_ROOM, max(map(_time_to_withdraw, holders))
@@ -138,6 +138,13 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
         yield Excuse.POD_FAULT, _LONGEST_ABSENCE + soaks
     if is_blind and world.users.open_gates():
         yield Excuse.AWAITS_MERGE, _LONGEST_ABSENCE
+
+
+def _is_synced(snapshot: WorldSnapshot) -> bool:
+    """Return whether the cluster has the published workload, its route and the route's pools."""
+    head = snapshot.head
+    has_pools = head is not None and all(key in snapshot.live for key in head.pools if key in head.traffic)
+    return has_pools and snapshot.is_workload_applied and snapshot.is_route_applied
 
 
 def _find_holders(world: World, fleet: Sequence[World]) -> list[WorldSnapshot]:

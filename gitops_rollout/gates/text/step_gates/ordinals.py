@@ -29,8 +29,6 @@ def ordinal_lines(context: GateContext, gate: Gate) -> list[str]:
     partition_before = gate.counts if replaces_candidate else state.partition or gate.counts
     lowest = None if replaces_candidate else state.lowest_partition
     lines = step_section(state, gate, _moved_lines(context, gate.undivided, partition_before, lowest))
-    if gate.goal is not None:
-        lines.append("- the merge starts the first round; the others follow by themselves, as pods get ready")
     scopes = context.kind.ordinal_scopes(state.accepted.controls)
     is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
     if is_observed and any(scope.in_percent and gate.partition != {WHOLE: 0} for scope in scopes.values()):

@@ -78,4 +78,6 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
         return builder.with_partition(current, lowest)
     if ends_at_floor and state.published.goal is None and gates.everything_approved(inputs.kind, state):
         current = lowest_partition(current, bounds.lowest_allowed)
+        if bounds.is_scaled_to_zero and state.published.weight == 100 and not state.published.diverted:
+            current = lowest_partition(current, bounds.floors)  # stable's last replica is gone already
     return builder.with_partition(current, lowest_partition(lowest, current))
