@@ -330,9 +330,10 @@ def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot)
         DeathCause.GIVEN_UP,
         *([DeathCause.SCALED] if after.kind.parallel is not None else []),
     )
-    reduced = {
-        death.pod.component for death in after.deaths if death.cause not in excused and death.pod.ready
-    }
+    # A frontend without workers has started, but has never been ready.
+    idle = {pod.uid for pod in before.pods if not pod.ready and pod.uid not in before.router_policies}
+    stopped = (death.pod for death in after.deaths if death.cause not in excused)
+    reduced = {pod.component for pod in stopped if pod.ready and pod.uid not in idle}
     # A router that waits for its policy counts as running; `serving_routers_acknowledged` covers it.
     serving = [pod for pod in after.pods if pod.ready or pod.uid in after.router_policies]
     ready = {name: sum(pod.component == name for pod in serving) for name in reduced}
