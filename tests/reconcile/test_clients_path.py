@@ -78,8 +78,17 @@ def test_restart_of_the_adopted_object_gives_the_candidate_no_traffic(team):
     team.more_pods = [*list_pods(deployment("engine:1", args=["restarted"]))]
     team.more_pods[0]["status"]["conditions"] = []
     team.turn()
-    assert len(team.cluster().pods) == 3
     assert team.served == "1"
+
+    team.settle()
+    cluster = team.cluster()
+    selector = cluster.live("v1", "Service", "serving", "chat")["spec"]["selector"]
+    assert [selector.items() <= pod["metadata"]["labels"].items() for pod in cluster.pods] == [True, True]
+
+    team.more_pods = []
+    for _ in range(6):
+        team.turn()
+    assert len(team.cluster().deployments) == 2, "the candidate returns without another merge"
 
 
 def test_recreate_reaches_new_objects_and_its_equivalent_the_running_one(team):

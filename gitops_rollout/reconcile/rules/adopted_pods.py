@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready
@@ -20,6 +21,7 @@ from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import read_replicas
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
@@ -50,7 +52,7 @@ def select_adopted_pods(
     count = _read_count(cluster, inputs, candidate) if cluster and candidate else None
     known_count = (candidate.liveCount or 0) if candidate else 0
     changed = replace(inputs, desired=replace(inputs.desired, pod_selector=selector, candidate_count=count))
-    if hold is not None and published.file.state.candidate is None:
+    if hold is not None and (published.file.state.candidate is None or hold.kind is HoldKind.CAPACITY):
         planned = replan(changed.with_holds(hold))
     elif selector not in (None, adopted.podSelector or {}) or count not in (None, known_count):
         planned = replan(changed)
@@ -99,7 +101,16 @@ def _read_selector(
         for pod in running:
             groups.setdefault(str(selector_of([pod])), []).append(pod)
         selector = dict(selector_of(max(groups.values(), key=_rank_group)))
+        if state.phase is RolloutPhase.ROLLING_OUT and _can_postpone(state):
+            # The candidate leaves, so that the selector can be dropped before the old pods stop.
+            restart = f"the restart of {adopted.name}"
+            return selector, Hold(HoldKind.CAPACITY, restart, (restart,))
     return selector, Hold(HoldKind.STABLE_NEEDED, f"{adopted.name} to finish replacing its pods")
+
+
+def _can_postpone(state: State) -> bool:
+    is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
+    return is_observed and not state.runs_without_stable and not state.published.has_traffic
 
 
 def _rank_group(pods: Sequence[Object]) -> tuple[int, str]:

@@ -14,6 +14,7 @@ The hold is stored in `State.held`, together with the digest of the source's rev
 (`insteadOf`). It ends when the source changes to another revision, or with `resume`.
 """
 
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases import due_gate, timing
@@ -51,8 +52,8 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     window = builder.policy.rollback_window
     if command.immediate and target.id not in (state.stable, *state.stables[:window]):
         return (
-            f"--now only returns to the last {window} stable revisions (rollbackWindow), and {target.id} is "
-            "not among them: leave out --now, and merge its gates"
+            f"--now only returns to the last {plural(window, 'stable revision')} (rollbackWindow), and "
+            f"{target.id} is not among them: leave out --now, and merge its gates"
         )
     # `mixes` explains why the target cannot run next to stable in one object.
     return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).mixes(inputs, builder, target.id)
