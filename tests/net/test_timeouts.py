@@ -175,7 +175,7 @@ CLIENTS = {
     "cluster/client/watch",
     "forge/providers/api_client",
     "git/repository",
-    "net/_connector",  # for the probe and the router
+    "net/connector",  # for the probe and the router
     "net/http",
     "probe/client",
     "router/client/http_client",

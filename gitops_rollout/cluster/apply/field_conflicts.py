@@ -5,7 +5,7 @@ for example), an autoscaler has left an object that is being shut down, or a rol
 rollback is here any return to an earlier revision. Replica counts that were set in the cluster usually
 survive it (`counts_to_keep`).
 
-`_services.py` adds the Services that are taken over from a controller.
+`followed_services` adds the Services that are taken over from a controller.
 
 `published` is the manifest to apply, `previous` the one applied last, and `live` the object in the cluster.
 """

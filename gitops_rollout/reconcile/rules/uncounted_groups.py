@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.live_groups import assume_groups
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 _REMEDY = "name a cluster under `cluster:` in the pipeline's settings, or write replicasFrom: Source"
 _HOLD = Hold(
@@ -30,6 +31,7 @@ def guard_uncounted_groups(
     if cluster is not None or state.phase is not RolloutPhase.OFFERED or not state.has_route:
         return planned
     kind = inputs.kind.under(state.strategy)
-    if kind.parallel is not None or not assume_groups(kind, state) or targets_former_stable(state):
+    is_in_percent = not strategy_traits(kind).object_per_revision and assume_groups(kind, state)
+    if not is_in_percent or targets_former_stable(state):
         return planned
     return replan(inputs.with_holds(_HOLD))
