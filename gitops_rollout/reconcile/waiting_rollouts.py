@@ -199,7 +199,7 @@ class WaitingRollouts:
                 continue
             entry = _Entry(
                 self._git_inputs(after_pass, rollout),
-                self._reads.get(report.key, []),
+                [*dict.fromkeys(self._reads.get(report.key, ()))],
                 self.now,
                 min(rollout.valid_until, self.now + MAX_AGE),
                 replace(report, seen=replace(seen, answers={}, findings={})),

@@ -31,5 +31,5 @@ for name, layout in builds.LAYOUTS.items():
 with unless_missing("soaking rollouts"):
     soak.print_rows()
 with unless_missing("observed rollouts"):
-    cluster.print_passes(cluster.print_rows())
+    cluster.print_passes(*cluster.print_rows())
 sys.exit(f"limits exceeded: {len(misses)}" if misses else 0)

@@ -1,16 +1,20 @@
 """Measure passes over many workloads on a real API server: `python -m tests.bench.cluster [WORKLOADS]`.
 
 One pipeline observes and applies all of them. They are published, rest, get a new image, and wait at a gate.
+ModelServings come first, and then Deployments. A second number spreads those over that many namespaces.
 """
 
+import gc
 import json
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from itertools import cycle
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -18,9 +22,13 @@ from unittest.mock import patch
 from kubernetes.dynamic import DynamicClient
 
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.cluster.status.live_status import LiveStatus
+from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.outages import CHECK_INTERVAL, OutageMonitor
 from tests.bench.measuring import (
     Cost,
+    check_limit,
     lowest,
     measure,
     print_comparison,
@@ -29,6 +37,8 @@ from tests.bench.measuring import (
     print_row,
 )
 from tests.gitrepo import commit_files, make_bare
+from tests.reconcile.support.deployments import deployment, dump, list_pods
+from tests.reconcile.support.services import rollout, service
 from tests.reconcile.support.specs import serving
 from tests.servers.api_server import ApiServer, serve
 from tests.servers.crds import GATEWAYS, KTHENA, ROUTES, install_crds
@@ -37,6 +47,9 @@ LABELS = "modelserving.volcano.sh"
 MERGE = "application/merge-patch+json"
 AT_REST, WAITING = "finds all at rest", "finds all waiting at their gates"
 RUNS = 5
+STEPS = [{"name": "half", "replicas": "50%"}, {"name": "all", "replicas": "100%"}]
+PROBE = {"preset": "probe", "onFailure": "Rollback", "compareAnswers": True, "loadTest": True}
+ROLLOUT = rollout("Deployment", "Service/chat", STEPS, soak="10m", checks=[PROBE])
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,13 +133,19 @@ class Fleet:
         }
         commit_files(self.source, "main", files)
 
-    def once(self, *, at_gates: int | None = None) -> Pass:
+    def run_pods(self) -> None:
+        run_pods(self.server, self.names)
+
+    def open(self) -> AbstractContextManager[PipelineRunner]:
         cache = str(self.folder / "cache")
         settings = read_settings({"cache": cache, "timeout": "30s", "pipelines": [self.pipeline]})
+        return open_pipeline(settings, settings.pipelines[0])
 
+    def once(self, *, at_gates: int | None = None) -> Pass:
         def run() -> None:
-            with open_pipeline(settings, settings.pipelines[0]) as runner:
-                self.workloads = runner.run_pass(self.now).workloads
+            with self.open() as runner:
+                self.report = runner.run_pass(self.now)
+                self.workloads = self.report.workloads
 
         self.now += timedelta(seconds=30)
         with record_requests() as requests:
@@ -139,21 +158,86 @@ class Fleet:
         return Pass(lowest(run.cost for run in runs), max(run.requests for run in runs))
 
 
+class OutageCheck:
+    """The check that `run` makes once a minute, for the workloads of the fleet's last report."""
+
+    def __init__(self, fleet: Fleet) -> None:
+        board = StatusBoard()
+        board.record_pass(fleet.report, has_cluster=True)
+        self.workloads = board.unobserved_workloads(fleet.report.pipeline)
+        assert len(self.workloads) == len(fleet.names)
+        self.fleet = fleet
+        self.monitor = OutageMonitor()
+        self.once()
+
+    def once(self, outages: Sequence[str] = ()) -> Pass:
+        fleet = self.fleet
+        fleet.now += CHECK_INTERVAL
+        rows = []
+        with fleet.open() as runner, record_requests() as requests:
+            output = (runner.output, runner.pipeline.output.root, fleet.report.output_commit)
+            live = LiveStatus(*output, runner.kinds, runner.cluster_observer, runner.committer)
+            cost = measure(lambda: rows.extend(self.monitor.check(live, self.workloads, "", fleet.now)))
+        assert [row.name for row in rows if row.outage] == [*outages]
+        return Pass(cost, len(requests))
+
+
+class DeploymentFleet(Fleet):
+    """Adopted Deployments, each behind its own Service, with the policy that `init` writes."""
+
+    def __init__(
+        self, server: ApiServer, folder: Path, many: int, namespaces: Sequence[str] = ("serving",)
+    ) -> None:
+        super().__init__(server, folder, many)
+        self.namespaces = dict(zip(self.names, cycle(namespaces)))
+        for name in namespaces:
+            server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": name}})
+
+    def commit(self, image: str) -> None:
+        files = {}
+        for name, namespace in self.namespaces.items():
+            workload = dump(deployment(image, name, readinessProbe={"httpGet": {"port": 8000}}))
+            documents = "---\n".join((workload, service({"app": name}, name), ROLLOUT.replace("chat", name)))
+            files[f"specs/{name}.yaml"] = documents.replace("namespace: serving", f"namespace: {namespace}")
+        commit_files(self.source, "main", files)
+
+    def run_pods(self) -> None:
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(self.run_pod, self.names))
+
+    def run_pod(self, name: str) -> None:
+        """Create the Ready pod of a Deployment, as its controller would."""
+        namespace = f"namespaces/{self.namespaces[name]}"
+        (pod,) = list_pods(self.server.ask("GET", f"/apis/apps/v1/{namespace}/deployments/{name}").body)
+        owner = pod["metadata"]["ownerReferences"][0] | {"apiVersion": "apps/v1", "uid": name}
+        metadata = {"name": name, "labels": pod["metadata"]["labels"], "ownerReferences": [owner]}
+        pods = f"/api/v1/{namespace}/pods"
+        response = self.server.ask(
+            "POST", pods, {"metadata": metadata, "spec": pod["spec"] | {"nodeName": "a"}}
+        )
+        assert response.status == 201, response.message
+        assert (
+            self.server.ask("PATCH", f"{pods}/{name}/status", {"status": pod["status"]}, MERGE).status == 200
+        )
+
+
 @contextmanager
-def open_fleet(many: int) -> Iterator[Fleet]:
+def open_fleet(many: int, create: Callable[[ApiServer, Path, int], Fleet] = Fleet) -> Iterator[Fleet]:
     with tempfile.TemporaryDirectory() as place:
         folder = Path(place)
         (folder / "server").mkdir()
-        with serve(folder / "server") as server:
-            yield Fleet(server, folder, many)
+        with serve(folder / "server", "--service-cluster-ip-range=127.96.0.0/16") as server:
+            yield create(server, folder, many)
 
 
 def measure_passes(fleet: Fleet) -> dict[str, Pass]:
     fleet.commit("engine:1")
     passes = {"publishes and applies all": fleet.once()}
-    run_pods(fleet.server, fleet.names)
+    fleet.run_pods()
     fleet.once()
+    outage_check = OutageCheck(fleet)
     passes[AT_REST] = fleet.best(at_gates=0)
+    passes["checks all for outages"] = outage_check.once()
     fleet.commit("engine:2")
     passes["records a new revision of each"] = fleet.once()
     passes["opens a gate for each"] = fleet.once(at_gates=len(fleet.names))
@@ -161,20 +245,33 @@ def measure_passes(fleet: Fleet) -> dict[str, Pass]:
     return passes
 
 
-def print_rows(many: int = 1_000) -> dict[str, Pass]:
+def print_rows(many: int = 1_000, namespaces: int = 50) -> tuple[dict[str, Pass], dict[str, Pass]]:
     with open_fleet(many) as fleet:
-        passes = measure_passes(fleet)
+        servings = measure_passes(fleet)
+    baseline = servings[WAITING]
     subject = f"a pass, {many:,} observed rollouts wait at a gate"
-    print_comparison(subject, passes[WAITING].cost, "a pass at rest", passes[AT_REST].cost, 5)
-    return passes
+    print_comparison(subject, baseline.cost, "a pass at rest", servings[AT_REST].cost, 5)
+
+    names = [f"team-{number}" for number in range(namespaces)]
+    with open_fleet(many, partial(DeploymentFleet, namespaces=names)) as fleet:
+        deployments = measure_passes(fleet)
+    waiting = deployments[WAITING]
+    subject = f"a pass, {many:,} Deployments wait at a gate"
+    print_comparison(subject, waiting.cost, "ModelServings", baseline.cost, 2)
+    ratio = waiting.requests / baseline.requests
+    figures = f"{waiting.requests} / {baseline.requests}"
+    print_row("its API requests", "ModelServings", figures, f"{ratio:.2f}", "", check_limit(ratio, 2))
+    return servings, deployments
 
 
-def print_passes(passes: dict[str, Pass]) -> None:
-    print_header("a pass that", "time", "our CPU", "API requests")
-    for name, measured in passes.items():
-        print_row(name, measured.cost, f"{measured.cost.cpu:.3g} s", f"{measured.requests:,}")
+def print_passes(servings: dict[str, Pass], deployments: dict[str, Pass]) -> None:
+    for kind, passes in (("ModelServings", servings), ("Deployments", deployments)):
+        print_header(f"a pass over {kind} that", "time", "our CPU", "API requests")
+        for name, measured in passes.items():
+            print_row(name, measured.cost, f"{measured.cost.cpu:.3g} s", f"{measured.requests:,}")
 
 
 if __name__ == "__main__":
     print_comparison_header()
-    print_passes(print_rows(*map(int, sys.argv[1:])))
+    gc.set_threshold(20_000)  # as the command line does
+    print_passes(*print_rows(*map(int, sys.argv[1:])))

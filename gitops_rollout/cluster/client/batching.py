@@ -12,6 +12,7 @@ from typing import TypeAlias
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
 from gitops_rollout.errors import NotReadable, NotServed
+from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 from gitops_rollout.ports import Admission, Cluster
 
 MAX_SINGLE_REQUESTS = 20
@@ -20,7 +21,10 @@ MAX_SINGLE_REQUESTS = 20
 _Query: TypeAlias = tuple[str, str, tuple[str, ...]]
 """The API version, the kind, and the label keys that its objects are selected by."""
 _Index: TypeAlias = Mapping[tuple[str, ...], tuple[Object, ...]]
-"""Objects indexed by namespace and name, or by namespace and the values of those labels."""
+"""Objects indexed by namespace and the values of those labels. Without labels, by namespace and name too."""
+
+_OWNED_PODS: _Query = ("v1", "Pod", (OWNER_LABEL,))
+_MAX_NAMESPACE_LISTS = 5
 
 
 class BatchedCluster:
@@ -37,6 +41,9 @@ class BatchedCluster:
         self._request_counts: Counter[_Query] = Counter()
         self._lists: dict[_Query, _Index | None] = {}
         self._not_served: dict[tuple[str, str], str] = {}
+        self._is_versions_only = False
+        self._owned_pods: dict[str, _Index | None] = {}
+        """The pods of Deployments, by the namespace that was listed. "" stands for all namespaces."""
 
     def versions_only(self, requests: Iterable[tuple[str, str, Mapping[str, str]]]) -> Cluster:
         """Return a cluster for a caller that only compares the versions of objects.
@@ -45,6 +52,7 @@ class BatchedCluster:
         """
         view = BatchedCluster(self._versions)
         view._not_served = self._not_served
+        view._is_versions_only = True
         counts = Counter((api_version, kind, tuple(sorted(labels))) for api_version, kind, labels in requests)
         view._request_counts.update(
             {query: count for query, count in counts.items() if count > MAX_SINGLE_REQUESTS}
@@ -62,12 +70,29 @@ class BatchedCluster:
         self, api_version: str, kind: str, namespace: str, labels: Mapping[str, str]
     ) -> tuple[Object, ...]:
         names = tuple(sorted(labels))
-        is_indexed = namespace and labels and all(labels.values())  # an empty value matches any
+        # An empty value matches any. Without labels, the whole cluster's objects would take too much memory.
+        is_indexed = namespace and all(labels.values()) and (labels or self._is_versions_only)
         index = self._index_if_frequent((api_version, kind, names)) if is_indexed else None
         if index is None:
             with self._if_served(api_version, kind):
                 return self._cluster.listed(api_version, kind, namespace, labels)
         return index.get((namespace, *(labels[name] for name in names)), ())
+
+    def find_owned_pods(self, namespace: str, owner: str) -> tuple[Object, ...] | None:
+        """Return a Deployment's pods from a shared list, or None if they should be requested singly.
+
+        No selector leaves out the pods of other people's Deployments. So each namespace is listed on its
+        own, unless there are many.
+        """
+        if not self._count_request(_OWNED_PODS):
+            return None
+        has_many = len(self._owned_pods) >= _MAX_NAMESPACE_LISTS and namespace not in self._owned_pods
+        for scope in ("", namespace) if has_many else (namespace,):
+            if scope not in self._owned_pods:
+                self._owned_pods[scope] = self._list_and_index(_OWNED_PODS, scope)
+            if (index := self._owned_pods[scope]) is not None:
+                return index.get((namespace, owner), ())
+        return None
 
     def _list_unplaced(self) -> tuple[Object, ...]:
         return list_unplaced_pods(self._cluster)
@@ -89,27 +114,32 @@ class BatchedCluster:
             self._not_served[api_version, kind] = str(error)
             raise
 
-    def _index_if_frequent(self, query: _Query) -> _Index | None:
-        """Count a request, and return the kind's index once it is worth listing; None means request
-        singly.
-        """
+    def _count_request(self, query: _Query) -> bool:
+        """Count a request, and return whether its kind is now worth listing."""
         self._request_counts[query] += 1
-        if query not in self._lists and self._request_counts[query] > MAX_SINGLE_REQUESTS:
+        return self._request_counts[query] > MAX_SINGLE_REQUESTS
+
+    def _index_if_frequent(self, query: _Query) -> _Index | None:
+        """Return the kind's index once it is worth listing; None means request singly."""
+        if query not in self._lists and self._count_request(query):
             self._lists[query] = self._list_and_index(query)
         return self._lists.get(query)
 
-    def _list_and_index(self, query: _Query) -> _Index | None:
-        """List and index a kind across all namespaces; None if our account may not."""
+    def _list_and_index(self, query: _Query, scope: str = "") -> _Index | None:
+        """List and index a kind in one namespace, or else in all; None if our account may not."""
         api_version, kind, names = query
+        selector = dict.fromkeys((HASH_LABEL,) if query == _OWNED_PODS else names, "")
         try:
-            items = self._cluster.listed(api_version, kind, "", dict.fromkeys(names, ""))
+            with self._if_served(api_version, kind):
+                items = self._cluster.listed(api_version, kind, scope, selector)
         except NotReadable:
             return None
-        index: dict[tuple[str, ...], tuple[Object, ...]] = {}
-        for item in items:
+        index: dict[tuple[str, ...], list[Object]] = {}
+        for item in map(with_derived_labels, items) if query == _OWNED_PODS else items:
             metadata = mapping(item.get("metadata"))
             labels = mapping(metadata.get("labels"))
-            values = [text(labels.get(name)) for name in names] or [text(metadata.get("name"))]
-            key = (text(metadata.get("namespace")), *values)
-            index[key] = (*index.get(key, ()), item)
-        return index
+            namespace = text(metadata.get("namespace"))
+            index.setdefault((namespace, *(text(labels.get(name)) for name in names)), []).append(item)
+            if not names:
+                index[namespace, text(metadata.get("name"))] = [item]
+        return {key: tuple(found) for key, found in index.items()}

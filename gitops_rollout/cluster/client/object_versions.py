@@ -6,6 +6,7 @@ building its dictionaries.
 
 from dataclasses import dataclass
 from functools import cache
+from typing import Any
 
 from pydantic import TypeAdapter
 
@@ -20,6 +21,8 @@ class _Metadata:
     namespace: str = ""
     name: str = ""
     labels: dict[str, str] | None = None
+    ownerReferences: list[dict[str, Any]] | None = None  # noqa: N815  # they name a pod's Deployment
+    generation: int | None = None
     uid: str = ""
     resourceVersion: str = ""  # noqa: N815
 

@@ -8,11 +8,12 @@ An object is published if it is on the output branch. A fact is a condition such
 change number is an object's `seq` annotation, which grows with each published change.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
+from typing import Literal
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
@@ -31,7 +32,7 @@ from gitops_rollout.cluster.observe.own_objects import OwnObjectFinder, OwnObjec
 from gitops_rollout.cluster.observe.planned_counts import add_planned_counts
 from gitops_rollout.cluster.observe.pod_evidence import choose_output, gather_evidence
 from gitops_rollout.cluster.observe.pod_probes import find_non_serving_pods
-from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version, version_of
+from gitops_rollout.cluster.observe.read_log import Read, ReadLog, probe_version, version_of, version_of_specs
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.capacity_waits import CapacityWaitFinder
 from gitops_rollout.cluster.observe.replicas.disruptions import add_lost_nodes
@@ -51,7 +52,11 @@ from gitops_rollout.cluster.observe.traffic.router_acknowledgements import Route
 from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
-from gitops_rollout.kinds.observation.owner_label import server_side_selector, with_derived_labels
+from gitops_rollout.kinds.observation.owner_label import (
+    OWNER_LABEL,
+    server_side_selector,
+    with_derived_labels,
+)
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
@@ -99,7 +104,8 @@ class ClusterObserver:
     failures: set[Failure] = field(default_factory=set)
     """The failed reads of this pass that a rollout depends on."""
     _log: ReadLog | None = None
-    _namespace_lists: dict[Read, Listed] = field(default_factory=dict)
+    _namespace_lists: dict[Read, tuple[Listed, str]] = field(default_factory=dict)
+    """Each list with its version."""
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
     failed_pods: FailedPodStore | None = None
 
@@ -116,8 +122,7 @@ class ClusterObserver:
         """Repeat the reads of an earlier pass, and return the workloads whose answers are all the same."""
         requests = [
             (read.api_version, read.kind, dict(read.labels))
-            for log in logs.values()
-            for read, _ in log
+            for read in {read for log in logs.values() for read, _ in log}
             if read.verb != "probe" and read.kind not in _SHARED_KINDS
         ]
 
@@ -127,10 +132,9 @@ class ClusterObserver:
 
         # The copy reports failed reads to this observer, but keeps its incomplete objects to itself.
         checker = replace(self, connect=connect, _cluster=None, _shared_objects={}, _namespace_lists={})
+        current_version = cache(checker._current_version)
         unchanged = {
-            key
-            for key, log in logs.items()
-            if all(checker._current_version(read) == version for read, version in log)
+            key for key, log in logs.items() if all(current_version(read) == version for read, version in log)
         }
         self._outage = checker._outage
         return unchanged
@@ -138,8 +142,8 @@ class ClusterObserver:
     def _current_version(self, read: Read) -> str | None:
         if read.verb == "get":
             return version_of(self._get(read.api_version, read.kind, read.namespace, read.name))
-        if read.verb == "list" and not read.labels:
-            return version_of(self.list_if_allowed(read.api_version, read.kind, read.namespace))
+        if read.verb in ("list", "specs") and not read.labels:
+            return self._list_once(read)[1]
         if read.verb == "list":
             return version_of(self._list(read.api_version, read.kind, read.namespace, dict(read.labels)))
         pod: Object = {"metadata": {"namespace": read.namespace, "name": read.name}}
@@ -423,15 +427,24 @@ class ClusterObserver:
     @cached_property
     def senders(self) -> SenderReader:
         """Reads the routes, backends and callers that users keep."""
-        return SenderReader(self.list_if_allowed)
+        return SenderReader(self._list_senders)
+
+    def _list_senders(self, api_version: str, kind: str, namespace: str) -> Listed:
+        # If a caller's status counted, each pod that starts would have all rollouts beside it planned.
+        verb: Literal["specs", "list"] = "specs" if kind == "Deployment" else "list"
+        return self._list_once(Read(verb, api_version, kind, namespace))[0]
 
     def list_if_allowed(self, api_version: str, kind: str, namespace: str) -> Listed:
         """List a kind in a namespace, once per pass. A missing permission is not a failure of the pass."""
-        read = Read("list", api_version, kind, namespace)
+        return self._list_once(Read("list", api_version, kind, namespace))[0]
+
+    def _list_once(self, read: Read) -> tuple[Listed, str]:
         if read not in self._namespace_lists:
-            self._namespace_lists[read] = self._request_list(api_version, kind, namespace, {}, optional=True)
+            listed = self._request_list(read.api_version, read.kind, read.namespace, {}, optional=True)
+            version = version_of_specs(listed) if read.verb == "specs" else version_of(listed)
+            self._namespace_lists[read] = listed, version
         if self._log is not None:
-            self._log.append((read, version_of(self._namespace_lists[read])))
+            self._log.append((read, self._namespace_lists[read][1]))
         return self._namespace_lists[read]
 
     def get_if_allowed(self, api_version: str, kind: str, namespace: str, name: str) -> Live:
@@ -494,10 +507,13 @@ class ClusterObserver:
 
     def _request_pods(self, namespace: str, labels: Mapping[str, str]) -> tuple[Object, ...]:
         """List pods by their labels, including those that are derived from their owners."""
+        if OWNER_LABEL in labels and isinstance(self.cluster, BatchedCluster):
+            owned = self.cluster.find_owned_pods(namespace, labels[OWNER_LABEL])
+            if owned is not None:
+                return _with_labels(owned, labels.items())
         sent = server_side_selector(labels)
         pods = map(with_derived_labels, self.cluster.listed("v1", "Pod", namespace, sent))
-        unchecked = labels.items() - sent.items()
-        return tuple(pod for pod in pods if unchecked <= mapping(at(pod, "metadata", "labels")).items())
+        return _with_labels(pods, labels.items() - sent.items())
 
     def _record_failure(self, error: ClusterUnavailable, namespace: str) -> Unreadable:
         """Record a failed read, and stop further requests if the whole cluster is unavailable.
@@ -618,6 +634,10 @@ class ClusterObserver:
         return controller or Unreadable(
             f"there is no Gateway {name} in {namespace}, or its GatewayClass is missing"
         )
+
+
+def _with_labels(pods: Iterable[Object], labels: Set[tuple[str, str]]) -> tuple[Object, ...]:
+    return tuple(pod for pod in pods if labels <= mapping(at(pod, "metadata", "labels")).items())
 
 
 def _namespaced_name(value: Object) -> NamespacedName:

@@ -16,7 +16,8 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 class Read(NamedTuple):
     """One request: get an object by name, list objects by labels, or probe a pod's port and path."""
 
-    verb: Literal["get", "list", "probe"]
+    verb: Literal["get", "list", "specs", "probe"]
+    """`specs` lists Deployments for a reader that ignores their status."""
     api_version: str
     kind: str
     namespace: str
@@ -37,6 +38,13 @@ def version_of(answer: Live | Listed) -> str:
     if isinstance(answer, tuple):
         return _hash(" ".join(sorted(map(_object_version, answer)))) if answer else ""
     return "" if answer is None else _object_version(answer)
+
+
+def version_of_specs(deployments: Listed) -> str:
+    """Return a version of listed Deployments that ignores their status."""
+    if isinstance(deployments, Unreadable):
+        return deployments.why
+    return _hash(" ".join(sorted(map(_spec_version, deployments))))
 
 
 def probe_version(response: Json) -> str:
@@ -63,6 +71,14 @@ def _object_version(live: Object) -> str:
     metadata = mapping(live.get("metadata"))
     version = metadata.get("resourceVersion")
     return f"{metadata.get('uid')}/{version}" if version else _hash(json.dumps(live, sort_keys=True))
+
+
+def _spec_version(deployment: Object) -> str:
+    """A Deployment's generation grows with its spec and annotations, and when its deletion begins."""
+    metadata = mapping(deployment.get("metadata"))
+    if not metadata.get("generation"):
+        return _object_version(deployment)
+    return repr([metadata.get(name) for name in ("uid", "generation", "labels", "ownerReferences")])
 
 
 def _hash(text: str) -> str:
