@@ -13,6 +13,7 @@ Problem codes:
 import json
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from itertools import permutations
 from typing import TypeVar
 
@@ -304,8 +305,17 @@ def _parse_freeze(item: SourceItem) -> Freeze:
 
 
 def _parse_rollout(item: SourceItem, options: ParseOptions) -> RevisionRollout | None:
-    rollout, _ = read_rollout(item.value or {}, options.default_namespace, options.kind_aliases)
-    if rollout is None:
-        return None
-    fields = None if item.problems else rollout.fields
-    return replace(rollout, fields=fields, file=item.file, document=item.document)
+    aliases = tuple(options.kind_aliases.items())
+    rollout = _read_rollout(
+        json.dumps(item.value or {}), options.default_namespace, aliases, item.file, item.document
+    )
+    return replace(rollout, fields=None) if rollout is not None and item.problems else rollout
+
+
+@lru_cache(2_000)
+def _read_rollout(
+    raw: str, namespace: str, aliases: tuple[tuple[str, str], ...], file: str, document: int
+) -> RevisionRollout | None:
+    """Validate a RevisionRollout that every pass meets again. Each Deployment has its own."""
+    rollout, _ = read_rollout(json.loads(raw), namespace, dict(aliases))
+    return rollout and replace(rollout, file=file, document=document)

@@ -287,13 +287,16 @@ def _list_origins(releases: Releases, items: Sequence[SourceItem]) -> dict[Objec
         ObjectKey(item.namespace, item.group, item.kind, item.name): RenderedOrigin()
         for item in releases.replaced
     }
+    built: dict[str, list[SourceItem]] = {}
+    for item in items:
+        built.setdefault(item.built_by, []).append(item)
     for located in releases.located:
         if located.origin is None:
             continue
         kind = text(located.origin["kind"])
         metadata = mapping(located.origin["metadata"])
         key = ObjectKey(text(metadata.get("namespace")), GROUPS[kind], kind, text(metadata["name"]))
-        rendered = (item for item in items if item.built_by == located.title)
+        rendered = built.get(located.title, ())
         objects = frozenset(ObjectKey(item.namespace, item.group, item.kind, item.name) for item in rendered)
         origins[key] = RenderedOrigin(located.origin, objects)
     return origins
