@@ -57,7 +57,7 @@ def publish(workspace: Workspace) -> None:
     specs = EXAMPLES / "05-canary-by-requests/specs/chat.yaml", EXAMPLES / "demo-policy.yaml"
     workspace.add_specs(*specs, message="Serve chat")
     workspace.rollout("once")  # the route's first gate opens in the pass after the publication
-    while gate := chat_status()["gate"]:
+    while gate := read_status()["gate"]:
         workspace.merge(gate["branch"])
     report(f"1. Publish chat with vllm {OLD}, and its route")
 
@@ -74,9 +74,9 @@ def respell(workspace: Workspace) -> None:
 def roll_out(workspace: Workspace) -> None:
     """Merge every gate of a good revision."""
     workspace.edit_spec("chat.yaml", OLD, GOOD, f"Update vllm to {GOOD}")
-    (component,) = chat_status()["impact"]["components"]
+    (component,) = read_status()["impact"]["components"]
     report(f"3. Update to {GOOD}: replaces {component['pods']} pods, {component['gpus']} GPUs")
-    while chat_status()["gate"]:
+    while read_status()["gate"]:
         merge_gate(workspace)
 
 
@@ -84,7 +84,7 @@ def abort(workspace: Workspace) -> None:
     """Give a bad revision its first traffic, and take it back."""
     workspace.edit_spec("chat.yaml", GOOD, BAD, f"Update vllm to {BAD}")
     report(f"4. Update to {BAD}, which turns out to be bad")
-    while not chat_status()["requests"]["weight"]:
+    while not read_status()["requests"]["weight"]:
         merge_gate(workspace)
     workspace.rollout("abort", "chat")
     report("     gitops-rollout abort chat")
@@ -122,17 +122,22 @@ def roll_back(_workspace: Workspace) -> None:
 
 
 def show_status(workspace: Workspace) -> None:
-    """Revert the bad update, leave a Dynamo graph waiting at its gate, and list both workloads."""
+    """Revert the bad update, leave a Dynamo graph at its gate and a Deployment in its canary."""
     workspace.edit_spec("chat.yaml", BAD, GOOD, f"Return vllm to {GOOD}")
     workspace.add_specs(EXAMPLES / "04-dynamo-graph/specs/answers.yaml", message="Serve answers")
     workspace.edit_spec("answers.yaml", "1.1.0", "1.1.1", "Update Dynamo to 1.1.1")
-    print("6. Revert the bad update. Add a Dynamo graph, and update it\n$ gitops-rollout status")
+    workspace.add_specs(*sorted(EXAMPLES.glob("13-deployment/specs/*")), message="Serve coder")
+    workspace.edit_spec("rollout.yaml", "  steps:", "  soak: 1h\n  steps:", "Soak each step of coder")
+    workspace.edit_spec("coder.yaml", OLD, GOOD, f"Update coder to vllm {GOOD}")
+    workspace.merge(read_status("coder")["gate"]["branch"])
+    print("6. Revert the bad update. Update a Dynamo graph, and start a Deployment's canary")
+    print("$ gitops-rollout status")
     app(["status"], standalone_mode=False)
 
 
 def merge_gate(workspace: Workspace) -> None:
     """Merge the open gate of `chat`, and print the result."""
-    gate = chat_status()["gate"]
+    gate = read_status()["gate"]
     workspace.merge(gate["branch"])
     report(f"     merge gate {gate['step']}")
     clean_up(workspace)
@@ -155,7 +160,7 @@ def report(event: str) -> None:
             manifest = read_git("-C", "output.git", "show", f"{CAPACITY}/{name}")
             pods += symbol_of(manifest) * yaml.safe_load(manifest)["spec"]["replicas"]
     oldest_first = "".join(sorted(pods, key=[*SYMBOLS.values()].index))
-    print_row(event, oldest_first, describe_traffic(chat_status()))
+    print_row(event, oldest_first, describe_traffic(read_status()))
 
 
 def print_row(event: str, pods: str, traffic: str) -> None:
@@ -175,9 +180,9 @@ def describe_traffic(status: Any) -> str:
     return f"{status['requests']['weight']}% traffic"
 
 
-def chat_status() -> Any:
-    """Return the status of `chat` as JSON."""
-    return next(workload for workload in read_json("status")["workloads"] if workload["name"] == "chat")
+def read_status(name: str = "chat") -> Any:
+    """Return the status of a workload as JSON."""
+    return next(workload for workload in read_json("status")["workloads"] if workload["name"] == name)
 
 
 def output_commit() -> str:

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.parsing import read_policy
-from gitops_rollout.kinds.registry import kind_of
+from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.revision.describe import list_images
 from tests.programs import program
 from tests.project.checkout import ROOT, build_kustomization, checkout_files, path_id, read_yaml_documents
@@ -38,7 +38,8 @@ def objects(example: Path) -> list[dict[str, Any]]:
 
 
 def workload(example: Path) -> dict[str, Any]:
-    (manifest,) = [o for o in objects(example) if o["kind"] in CRDS]
+    found = objects(example)
+    (manifest,) = [o for o in found if o["kind"] in CRDS] or [o for o in found if o["kind"] == "Deployment"]
     return manifest
 
 
@@ -55,7 +56,7 @@ def test_example_contains_the_policy_that_its_workload_names(example: Path) -> N
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=path_id)
 def test_workload_has_no_problems_or_warnings(example: Path) -> None:
-    kind = kind_of(workload(example))
+    kind = kind_named(workload(example)["kind"])
     assert kind is not None
     checked = kind.check(workload(example), "serving")
     assert (checked.problems, checked.warnings) == ((), ())
@@ -67,7 +68,7 @@ def test_policy_is_valid(example: Path) -> None:
     assert [problems for _, problems in map(read_policy, policies)] == [()] * len(policies)
 
 
-@pytest.mark.parametrize("example", EXAMPLES, ids=path_id)
+@pytest.mark.parametrize("example", [path for path in EXAMPLES if path.name != "13-deployment"], ids=path_id)
 def test_workload_matches_the_upstream_crd_schema(example: Path) -> None:
     manifest = workload(example)
     crd = yaml.load(

@@ -57,6 +57,10 @@ def test_last_scene_points_to_the_open_gate(demo):
     assert missing_lines(story, demo[1]) == []
 
 
+def test_a_deployment_is_left_in_its_canary(demo):
+    assert missing_lines(["◐ deploy/coder 1/2 soaking…"], demo[1]) == []
+
+
 def test_the_check_of_the_simulated_scene_passes_a_version_within_its_limit():
     simulate_update = runpy.run_path(ROOT / "examples/demo_rollback.py")["simulate_update"]
     before = (ROOT / "examples/05-canary-by-requests/specs/chat.yaml").read_text(encoding="utf-8")
@@ -102,6 +106,7 @@ def test_options_show_every_command_and_serve_the_dashboard(tmp_path):
         finally:
             process.send_signal(signal.SIGTERM)
     assert ("chat" in page, "answers" in page, process.returncode) == (True, True, 0)
+    assert ("serving/coder" in page, "Soaking" in page) == (True, True)
     shown = [
         "$ gitops-rollout once",
         "$ git -C output pull … gitops-rollout/gate/…",

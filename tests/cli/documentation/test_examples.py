@@ -83,6 +83,7 @@ EXAMPLES = [
         "0.10.2",
         ROUTER_GATES,
     ),
+    Example("13-deployment", "coder", "coder.yaml", "0.10.1", "0.10.2", ("canary", "all", "drained")),
 ]
 
 
@@ -173,7 +174,7 @@ def test_an_example_goes_from_one_revision_to_the_next(played: CompletedExample)
     assert example.new in rendered.out
     assert len(played.commits) > len(example.steps)
     kinds = [{obj["kind"] for obj in objects} for objects in played.commits]
-    assert all({"ModelServing", "DynamoGraphDeployment"} & commit_kinds for commit_kinds in kinds)
+    assert all(workload["kind"] in commit_kinds for commit_kinds in kinds)
 
 
 def test_api_server_accepts_every_commit_of_an_example(played: CompletedExample, server: ApiServer) -> None:
@@ -197,7 +198,7 @@ def resource_version(answer: Answer) -> str:
 def kind_alias(team: Team) -> str:
     """Return the command-line alias of the only workload's kind."""
     (workload,) = team.json("status")["workloads"]
-    return {"ModelServing": "ms", "DynamoGraphDeployment": "dgd"}[workload["kind"]]
+    return {"ModelServing": "ms", "DynamoGraphDeployment": "dgd", "Deployment": "deploy"}[workload["kind"]]
 
 
 def approve_all(team: Team, workload: str) -> list[str]:

@@ -1,0 +1,4 @@
+pipelines:
+- source: {url: "https://git.example.com/serving/specs.git"}
+  output: {url: "https://git.example.com/serving/rollouts.git"}
+  configMaps: Versioned
