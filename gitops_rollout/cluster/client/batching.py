@@ -42,17 +42,22 @@ class BatchedCluster:
         self._lists: dict[_Query, _Index | None] = {}
         self._not_served: dict[tuple[str, str], str] = {}
         self._is_versions_only = False
+        self._announced_namespaces = 0
         self._owned_pods: dict[str, _Index | None] = {}
         """The pods of Deployments, by the namespace that was listed. "" stands for all namespaces."""
 
-    def versions_only(self, requests: Iterable[tuple[str, str, Mapping[str, str]]]) -> Cluster:
+    def versions_only(
+        self, requests: Iterable[tuple[str, str, Mapping[str, str]]], *, namespaces: int = 0
+    ) -> Cluster:
         """Return a cluster for a caller that only compares the versions of objects.
 
         `requests` announces its reads by API version, kind and labels. The frequent kinds are listed at once.
+        `namespaces` is the number of namespaces in which it reads pods.
         """
         view = BatchedCluster(self._versions)
         view._not_served = self._not_served
         view._is_versions_only = True
+        view._announced_namespaces = namespaces
         counts = Counter((api_version, kind, tuple(sorted(labels))) for api_version, kind, labels in requests)
         view._request_counts.update(
             {query: count for query, count in counts.items() if count > MAX_SINGLE_REQUESTS}
@@ -86,7 +91,8 @@ class BatchedCluster:
         """
         if not self._count_request(_OWNED_PODS):
             return None
-        has_many = len(self._owned_pods) >= _MAX_NAMESPACE_LISTS and namespace not in self._owned_pods
+        namespaces = max(self._announced_namespaces, len(self._owned_pods) + 1)
+        has_many = namespaces > _MAX_NAMESPACE_LISTS and namespace not in self._owned_pods
         for scope in ("", namespace) if has_many else (namespace,):
             if scope not in self._owned_pods:
                 self._owned_pods[scope] = self._list_and_index(_OWNED_PODS, scope)
