@@ -367,7 +367,16 @@ class Reconciler:
         plain_names = None if rewrites else self._plain_name_cache(output, own_commits)
         inputs = (desired_state, problems, rewrites, rewound_head, read_live_seq, plain_names)
         snapshot = Snapshot(
-            source, output, own_commits, gates, keys, removed, passthrough, *inputs, unknown_workloads=unknown
+            source,
+            output,
+            own_commits,
+            gates,
+            keys,
+            removed,
+            passthrough,
+            *inputs,
+            unknown_workloads=unknown,
+            lint_cache=self.report_store.cache if self.report_store else None,
         )
         if observer := self.cluster_observer:
             snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))

@@ -11,11 +11,16 @@ compares to skip unchanged work.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 
+from pydantic import TypeAdapter
+
+from gitops_rollout import __version__
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers, SyncTools
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.protocol import Kind
@@ -108,6 +113,7 @@ class Snapshot:
     """The published workloads whose kind this build lacks."""
     change_search: ChangeSearch | None = None
     """None if the source cannot be read."""
+    lint_cache: Cache | None = None
 
     @cached_property
     def is_new_output(self) -> bool:
@@ -257,8 +263,26 @@ class Snapshot:
     @property
     def warnings(self) -> tuple[Problem, ...]:
         """Return the warnings about the source, held removals and force pushes."""
-        ineffective = lint_source(self.source, self.desired_state.pipeline)
-        return (*self.source.warnings, *self.desired_state.warnings, *self.force_push_warnings, *ineffective)
+        return (*self.source.warnings, *self.desired_state.warnings, *self.force_push_warnings, *self._lint())
+
+    def _lint(self) -> list[Problem]:
+        """Lint the source, unless the last pass had the same. It takes long if each workload has a policy."""
+        source = self.source
+        pipeline = self.desired_state.pipeline
+        if self.lint_cache is None:
+            return lint_source(source, pipeline)
+        # A failed build or a dropped folder changes the documents of a commit.
+        documents = (self.specs_digest, source.problems, sorted(self.passthrough.dropped_folders or ()))
+        inputs = (__version__, pipeline, source.commit, self._shared_fingerprint, documents)
+        version = fingerprint(inputs).encode()
+        stored_version, _, stored = (self.lint_cache.get("lint") or b"").partition(b" ")
+        adapter = TypeAdapter(list[Problem])
+        if stored_version == version:
+            return adapter.validate_json(stored)
+        warnings = lint_source(source, pipeline)
+        with suppress(ValueError):  # a file name that is not Unicode
+            self.lint_cache.put("lint", b" ".join((version, adapter.dump_json(warnings))))
+        return warnings
 
     @cached_property
     def _shared_fingerprint(self) -> str:

@@ -5,6 +5,7 @@ Most objects of such a kind are ordinary applications, so a document alone does 
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import lru_cache
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import Limits, load
@@ -57,13 +58,16 @@ def _read_spec(item: SourceItem, parser: CachedParser, load_content: LoadContent
         return replace(item, category=ItemCategory.REFUSED, content_digest="")
     key = f"opt-in-{parser.cache_key}-{item.content_digest}-{item.document}-{item.namespace}"
     if (raw := parser.cache.get(key)) is not None:
-        (parsed,) = decode_parsed_files(raw, [item.file])
-    else:
-        spec, body = _classify(item, parser, load_content)
-        parsed = parser.store(
-            key, item.file, (ParsedFile((spec,)), {spec.content_digest: body} if body else {})
-        )
+        return _decode_spec(raw, item.file, item.built_by)
+    spec, body = _classify(item, parser, load_content)
+    parsed = parser.store(key, item.file, (ParsedFile((spec,)), {spec.content_digest: body} if body else {}))
     return replace(parsed.items[0], built_by=item.built_by)
+
+
+@lru_cache(2_000)
+def _decode_spec(raw: bytes, file: str, built_by: str) -> SourceItem:
+    (parsed,) = decode_parsed_files(raw, [file])
+    return replace(parsed.items[0], built_by=built_by)
 
 
 def _classify(item: SourceItem, parser: CachedParser, load_content: LoadContent) -> tuple[SourceItem, bytes]:

@@ -63,3 +63,14 @@ def test_doctor_names_a_policy_that_does_not_exist(tmp_path):
     findings = " ".join(row["what"] for row in team.json("doctor")["checks"])
     assert "stepz (annotation) is not in the source" in findings
     assert "no workload uses steps" in findings
+
+
+def test_each_pass_repeats_the_warning_until_the_field_is_removed(tmp_path):
+    team = create_team(tmp_path)
+    team.commit(
+        {"chat.yaml": serving(policy="steps"), "steps.yaml": policy(spec="{timeouts: {progress: 5m}}")}
+    )
+    results = [team("once"), team("once")]
+    team.commit({"steps.yaml": policy(spec="{soak: 5m}")})
+    results.append(team("once"))
+    assert ["spec.timeouts.progress" in result.out + result.err for result in results] == [True, True, False]
