@@ -6,7 +6,7 @@ from dataclasses import dataclass, fields, replace
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
 from gitops_rollout.kinds.revision.client_changes import predict_client_changes
-from gitops_rollout.kinds.revision.weights import list_weights
+from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import State
 

@@ -14,7 +14,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.probe.conversation import _BUILT_IN, Call, Judgement, _build_body, _Conversation
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 
 SendBatch = Callable[[Sequence[Call]], Sequence[Reply]]
 """Sends the calls to the candidate at the same time. Raises Stopped."""

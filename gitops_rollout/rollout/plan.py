@@ -68,8 +68,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.strategies import live_ordinals
-from gitops_rollout.rollout.strategies.ordinals import pacing
+from gitops_rollout.rollout.strategies import live_ordinals, pacing
 from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
 from gitops_rollout.rollout.traffic import pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.transitions import required_facts

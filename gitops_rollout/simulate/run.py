@@ -19,11 +19,11 @@ from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
 from gitops_rollout.revision.history import History, unused_revision_id
 from gitops_rollout.revision.identity import revision_digest
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
-from gitops_rollout.simulate.controllers.deployments import DeploymentController
 from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.simulate.controllers.kthena_roles import KthenaRoles
 from gitops_rollout.simulate.controllers.per_object import PerObjectController
+from gitops_rollout.simulate.controllers.plain_deployment import DeploymentController
 from gitops_rollout.simulate.controllers.protocol import SimulatedController
 from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.faults import Faults

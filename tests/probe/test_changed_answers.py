@@ -5,7 +5,7 @@ from itertools import chain, repeat
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.kinds.revision.weights import list_weights
+from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.probe import client
 from gitops_rollout.probe.distance import PROMPTS
 from gitops_rollout.probe.logprobs_risk import find_logprobs_risk

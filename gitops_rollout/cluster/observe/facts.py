@@ -104,8 +104,8 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.open_connections import stopped_senders
 from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.rollout.traffic.shutdown_order import stopped_senders
 from gitops_rollout.timeline.rows import ReplicaCount
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"

@@ -19,9 +19,9 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.open_connections import stopped_senders
 from gitops_rollout.rollout.traffic.rounds import weight_to_publish
 from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.rollout.traffic.shutdown_order import stopped_senders
 
 
 def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Gate) -> list[str]:

@@ -4,6 +4,6 @@
 that a revision needs. `controller_upgrade` has `UpgradeImpact`, the prediction of what a controller upgrade
 restarts.
 
-`client_changes` predicts the changes that clients will notice, and `weights` finds the values that choose a
-model's weights. `in_place_images` covers controllers that change the images of running pods.
+`client_changes` predicts the changes that clients will notice, and `model_weights` finds the values that
+choose a model's weights. `in_place_images` covers controllers that change the images of running pods.
 """

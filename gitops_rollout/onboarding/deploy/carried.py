@@ -86,7 +86,7 @@ def _is_replaced(syncer: Syncer, folders: Sequence[str], source: Source) -> bool
     )
 
 
-def _assume_variable_owners(source: Source, namespace: str) -> Iterator[Object]:
+def assume_variable_owners(source: Source, namespace: str) -> Iterator[Object]:
     """Stand in for unseen owners with the `postBuild` that the source states, if an object needs it.
 
     No reference stays optional: in a wrong namespace the sync must fail, instead of overwriting a Secret.

@@ -20,7 +20,7 @@ from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy import shipped
 from gitops_rollout.onboarding.deploy.carried import (
-    _assume_variable_owners,
+    assume_variable_owners,
     carry_to_argocd,
     carry_to_flux,
     find_predecessors,
@@ -91,7 +91,7 @@ def build_sync_setup(
         sync_namespace = _choose_kustomization_namespace(owners, default=namespace)
         # The source may use Flux's variables although no owner was seen that sets them.
         if source is not None and not any(at(owner, "spec", "postBuild") for owner in owners):
-            owners += _assume_variable_owners(source, sync_namespace)
+            owners += assume_variable_owners(source, sync_namespace)
         repository = _build_git_repository(output, reader, prefix)
         source_ref: Object = {"kind": "GitRepository", "name": prefix + name_of(repository)}
         if sync_namespace != namespace:

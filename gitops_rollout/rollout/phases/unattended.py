@@ -31,7 +31,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.ordinals.pacing import is_later_round
+from gitops_rollout.rollout.strategies.pacing import is_later_round
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import draining, model_servers, rounds, routing
 from gitops_rollout.rollout.traffic.selected_revisions import list_collected

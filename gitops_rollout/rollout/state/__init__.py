@@ -11,7 +11,7 @@ The other modules each cover one part of the state:
 - Time: `clocks`, `timestamps` and `time_limits`.
 - Checks: `external_checks`, `check_verdict`, `metric_window`, `metric_subjects` and `quiet_steps` (steps with
   too little traffic).
-- The probe: `stable_answers` and `load_record`.
+- The probe: `stable_answers` and `load_test_record`.
 - Replica counts: `autoscaling` and `planned_counts` (Dynamo's planner). `ready_replicas` and `live_groups`
   convert units.
 - A full cluster: `room`, `room_use` and `postponement`.

@@ -7,7 +7,7 @@ from gitops_rollout.rollout.state import model
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.kept_fields import KeptField
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.planned_counts import PlannedCount
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.quiet_steps import QuietStep

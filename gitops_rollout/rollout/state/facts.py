@@ -12,7 +12,7 @@ from enum import IntEnum, StrEnum
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.autoscaling import LiveScale
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.model import Crash
 from gitops_rollout.rollout.state.planned_counts import LiveCount
 from gitops_rollout.rollout.state.room import Shortage

@@ -17,7 +17,7 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.gate import current_step, everything_approved
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.metric_subjects import subject_of
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase

@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.followed_service import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.rollout.state.format_version import FORMAT as FORMAT  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.kept_fields import KeptField
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.planned_counts import PlannedCount
 from gitops_rollout.rollout.state.postponement import Postponement

@@ -8,4 +8,6 @@ workload objects of a revision.
 `autoscaling` sizes objects through their autoscalers. For the workers of a Dynamo planner, `planned_sizes`
 decides when to resize them, and `planned_counts` how to publish that. `live_ordinals` corrects a plan for
 gaps in the replicas' numbers.
+
+`pacing` divides a step in place into rounds.
 """

@@ -7,7 +7,7 @@ pools, the backends of the revisions. The top-level `traffic` package renders th
 - Routes: `route_kinds` has one class for each kind of route; start there. `route_edits` and `model_servers`
   handle edited settings, and `own_routes` keeps the pods that a user's own route needs.
 - Services: `service_share` fits the steps to the shares that a Service can give. `selected_revisions` chooses
-  its selector, and `adopted_selectors` translates that for adopted pods. `open_connections` stops a graph's
+  its selector, and `adopted_selectors` translates that for adopted pods. `shutdown_order` stops a graph's
   frontends before its workers.
 - A full cluster: `rounds` tracks replicas that stop before their successors start, and `step_back` shrinks a
   postponed rollout.

@@ -35,9 +35,9 @@ from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
 from gitops_rollout.rollout.traffic.lost_workers import restore_lost_workers
-from gitops_rollout.rollout.traffic.open_connections import stopped_senders
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.traffic.selected_revisions import list_selected
+from gitops_rollout.rollout.traffic.shutdown_order import stopped_senders
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""

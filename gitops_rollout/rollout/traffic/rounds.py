@@ -26,7 +26,7 @@ from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.room_use import RoomUse
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.ordinals.pacing import is_later_round
+from gitops_rollout.rollout.strategies.pacing import is_later_round
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 

@@ -6,6 +6,6 @@ them for each of several ModelServings. Dynamo's operator is in `dynamo`, with i
 its rolling update arithmetic in `deployment`. Differences between controller versions come from the tables in
 the `kinds` package, which the planner reads too.
 
-`deployments` is the controller of a Deployment that is itself a workload. `webhooks` refuses invalid replica
-counts, and `v1_1_updates` adds the surge and the update rules of Kthena v1.1.
+`plain_deployment` is the controller of a Deployment that is itself a workload. `webhooks` refuses invalid
+replica counts, and `v1_1_updates` adds the surge and the update rules of Kthena v1.1.
 """

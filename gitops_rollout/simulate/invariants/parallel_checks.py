@@ -21,8 +21,8 @@ from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.parallel import sizing
-from gitops_rollout.rollout.traffic.open_connections import list_frontends
 from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.rollout.traffic.shutdown_order import list_frontends
 from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.simulate.controllers.protocol import DeathCause
 from gitops_rollout.simulate.invariants.commit_checks import (

@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.external_checks import (
 )
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, PlanInput, PublishedPlanInput
-from gitops_rollout.rollout.state.load_record import LoadTest
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 from gitops_rollout.rollout.state.timestamps import format_timestamp

@@ -42,9 +42,8 @@ from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPl
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import is_router_change, is_stable_unbound
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies import graphs, pacing
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
-from gitops_rollout.rollout.strategies.ordinals import pacing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing, stable_capacity
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone

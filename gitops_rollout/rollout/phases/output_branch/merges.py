@@ -25,8 +25,8 @@ from gitops_rollout.rollout.state.model import Approval, Withdraw
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_router_change, manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
-from gitops_rollout.rollout.strategies.ordinals import pacing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold

@@ -19,8 +19,9 @@ from gitops_rollout.rollout.state.gate import DRAINED, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
+from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.ordinals import pacing, partition, scaling
+from gitops_rollout.rollout.strategies.ordinals import partition, scaling
 from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
 
 

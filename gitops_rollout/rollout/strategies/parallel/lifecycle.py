@@ -28,8 +28,8 @@ from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
 from gitops_rollout.rollout.traffic import draining, own_routes, stepwise_return
-from gitops_rollout.rollout.traffic.open_connections import components_behind_frontends
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
+from gitops_rollout.rollout.traffic.shutdown_order import components_behind_frontends
 
 
 def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
