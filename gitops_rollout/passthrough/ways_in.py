@@ -75,6 +75,32 @@ class SenderIndex:
                 if namespace in ("", key.namespace):
                     yield key, self.references.objects[key]
 
+    def list_selecting(
+        self, kinds: Iterable[str], namespace: str, pods: Sequence[PodLabels]
+    ) -> Iterator[tuple[ObjectKey, Object]]:
+        """Like `of_kind`, but without the Services that certainly select none of these pods."""
+        for kind in kinds:
+            if kind != "Service":
+                yield from self.of_kind((kind,), namespace)
+                continue
+            found = {key for pod in pods for key in self._find_services(namespace, pod)}
+            yield from ((key, self.references.objects[key]) for key in sorted(found))
+
+    def _find_services(self, namespace: str, pod: PodLabels) -> Iterator[ObjectKey]:
+        varying = pod.patterns.keys() | pod.hashes
+        for key, labels in self._service_selectors.get(namespace, ()):
+            if all(name in varying or pod.fixed.get(name) == value for name, value in labels):
+                yield key
+
+    @cached_property
+    def _service_selectors(self) -> Mapping[str, Sequence[tuple[ObjectKey, Sequence[tuple[str, str]]]]]:
+        selectors: dict[str, list[tuple[ObjectKey, Sequence[tuple[str, str]]]]] = {}
+        for key, service in self.of_kind(("Service",)):
+            written = backend_selector(service).items()
+            labels = [(name, value) for name, value in written if isinstance(value, str)]
+            selectors.setdefault(key.namespace, []).append((key, labels))
+        return selectors
+
     @cached_property
     def callers(self) -> Mapping[Ref, Sequence[ObjectKey]]:
         """The objects that call each Service by a URL or a host. `find_callers` is cheaper for a few."""
@@ -199,7 +225,7 @@ class WayFinder:
         """Return the user's backends that select any of these pods."""
         backends: dict[BackendName, Object] = {}
         for index in self.indexes:
-            for key, value in index.of_kind(("Service", "InferencePool"), self.namespace):
+            for key, value in index.list_selecting(("Service", "InferencePool"), self.namespace, pods):
                 if selects(backend_selector(value), pods):
                     backends.setdefault((key.kind, key.name), value)
         return backends

@@ -84,7 +84,7 @@ class PassThroughListing:
     @property
     def generated_names(self) -> frozenset[str]:
         """Return the names of the files that the service published."""
-        return frozenset(listed_resources(self.kustomization))
+        return _read_names(self.kustomization)
 
     @property
     def is_user_owned(self) -> bool:
@@ -105,6 +105,11 @@ class RootChanges:
 def is_user_file(raw: bytes | None) -> bool:
     """Return whether a file exists and lacks the generated header."""
     return raw is not None and not raw.startswith(GENERATED_HEADER.encode())
+
+
+@lru_cache(256)
+def _read_names(kustomization: bytes | None) -> frozenset[str]:
+    return frozenset(listed_resources(kustomization))
 
 
 def listed_resources(raw: bytes | None) -> list[str]:

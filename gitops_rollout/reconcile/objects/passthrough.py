@@ -13,6 +13,7 @@ kustomizations that list all folders.
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
+from functools import cache, lru_cache
 
 from gitops_rollout.api.json_values import Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
@@ -113,18 +114,19 @@ def read_passthrough(source: Source, output: Output) -> PassThrough:
     desired: dict[str, list[PassThroughObject]] = {}
     conflicts: set[str] = set()
     names: set[str] = set()
+    read_listing = cache(output.listing)
     for key, source_object in sorted(source.passthrough.items()):
         desired_object = _passthrough_object(key, source_object.raw)
         name = f"{desired_object.folder}/{desired_object.filename}"
         # Two objects can map to one file name. The first in sorted order gets it, so the result does not
         # depend on the order in the source.
-        path = output.path(name) if name in names else output.path_conflict(name)
+        path = output.path(name) if name in names else None
+        if path is None and desired_object.filename not in read_listing(desired_object.folder).files:
+            path = output.path_conflict(name)
         names.add(name)
         conflicts |= {path} if path else set()
         desired.setdefault(desired_object.folder, []).extend([] if path else [desired_object])
-    listings = {
-        folder: output.listing(folder) for folder in sorted({*desired, *output.passthrough_folders()})
-    }
+    listings = {folder: read_listing(folder) for folder in sorted({*desired, *output.passthrough_folders()})}
     blocked_folders = {
         folder: path
         for folder, listing in listings.items()
@@ -171,12 +173,27 @@ def _find_edits(
         before = published.get(object_path(key), b"")
         after = source.passthrough.raw(key)
         if before != after and (before or key.kind in ("NetworkPolicy", "AuthorizationPolicy")):
-            parse = read_object if key.kind in DATA_KINDS else parse_object
-            edit = Edit(without_followed_selector(parse(before)), parse(after))
-            if edit.may_cut_off or edit._replace(before=restore_source_spec(edit.before)).may_cut_off:
+            if key.kind in DATA_KINDS:  # too large and too secret for a cache
+                edit = _compare(read_object(before), read_object(after))
+            else:
+                edit = _read_edit(before, after)
+            if edit is not None:
                 for namespace in edit.list_namespaces(key, namespaces):
                     edits.setdefault(namespace, {})[key] = edit
     return edits
+
+
+@lru_cache(2_000)
+def _read_edit(before: bytes, after: bytes) -> Edit | None:
+    """A Service that follows a rollout differs from its source in every pass."""
+    return _compare(parse_object(before), parse_object(after))
+
+
+def _compare(before: Object, after: Object) -> Edit | None:
+    """Return the edit if it may cut off pods."""
+    edit = Edit(without_followed_selector(before), after)
+    as_written = edit._replace(before=restore_source_spec(edit.before))
+    return edit if edit.may_cut_off or as_written.may_cut_off else None
 
 
 def without_followed_selector(published: Object) -> Object:

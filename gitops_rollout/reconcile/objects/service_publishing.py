@@ -4,9 +4,10 @@ A rewritten Service names its workload in an annotation. A pass that skips that 
 selector, and so need not read its state.
 """
 
+import json
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
 from gitops_rollout.api.problems import Problem
@@ -141,7 +142,7 @@ class ServiceRewriter:
             return self._kept.rewrite(written)
         service = parse_object(written.raw)
         rewritten = self._rewrite(written.namespace, service, parse_object(published))
-        return written if rewritten == service else replace(written, raw=emit(rewritten).encode())
+        return written if rewritten == service else replace(written, raw=_emit_service(json.dumps(rewritten)))
 
     def _rewrite(self, namespace: str, written: Object, published: Object) -> Object:
         if is_encrypted(written):
@@ -167,3 +168,9 @@ class ServiceRewriter:
         if not exists or key in self._states:
             return None
         return key, mapping(at(published, "spec", "selector"))
+
+
+@lru_cache(2_000)
+def _emit_service(as_json: str) -> bytes:
+    """Write a Service as YAML. While its rollout waits, every pass writes the same one."""
+    return emit(json.loads(as_json)).encode()
