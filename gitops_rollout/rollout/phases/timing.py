@@ -228,9 +228,10 @@ def cleanup_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None)
         return None
     if gate.step == gates.DRAINED and graphs.shared_deletion_label(builder.history, state):
         return None  # it would restart the pods that serve
+    if gate.step == gates.DRAINED and state.since.progress is not None:
+        return parse_timestamp(state.since.progress) + builder.limits.drain  # only the policy has changed
     # A state that this pass has changed gets its time only when it is committed.
-    has_time = builder.previous in (None, state) or state.since.progress is not None
-    changed = parse_timestamp(clocks.last_progress(state)) if has_time else inputs.now
+    changed = parse_timestamp(state.since.changed) if builder.previous in (None, state) else inputs.now
     return changed + builder.limits.drain
 
 

@@ -186,6 +186,8 @@ def _has_outsider_come(world: World) -> bool:
     if pool is None or dropped_at is None:
         return False
     created = [pod.created for pod in pool.foreign_pods if pod.ends_at is not None]
+    if world.meter.is_drop_forced:  # an older pending pod gets any GPU that a canary frees
+        created += [pod.created for pod in pool.foreign_pods if pod.created <= dropped_at]
     for scheduler in pool.schedulers:
         if not scheduler.takes_turns:
             created += [replica.created for replica in scheduler.placed.values()]
