@@ -152,7 +152,7 @@ class SimulatedObserver:
         if not self._uses_cluster_proof():
             # Only a cluster can tell the pods of such an object from those of its successor.
             needs_cluster = OWNER_LABEL in self.world.source.kind.observed.pods("")
-            return OutsideSystems(cluster if needs_cluster else None, obstacle=obstacle)
+            return OutsideSystems(cluster if needs_cluster or self.has_cluster else None, obstacle=obstacle)
         # The first publication stands for a workload that ran before the service did.
         has_run = bool(self.world.cluster.live)
         return OutsideSystems(cluster, self._admission, obstacle, cluster if has_run else None, self.turn)
