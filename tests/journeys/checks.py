@@ -39,7 +39,9 @@ def most_commits(case):
     diversion = case.fate == "stable-down" and case.route  # the candidate takes over stable's traffic
     # An old graph's frontends stop before its workers, and its Service then passes to the new graph.
     retirement = 2 * (case.is_graph and case.is_parallel and case.route and not expected_failure(case))
-    return 2 + steps + interruptions + diversion + retirement  # the offer and the end
+    # With a route, the first step in place has a second round, with its own replicas and traffic.
+    rounds = 2 * (case.route and not case.is_parallel and not case.is_graph)
+    return 2 + steps + rounds + interruptions + diversion + retirement  # the offer and the end
 
 
 def check_journey(case, server, tmp_path, create_journey):

@@ -129,10 +129,7 @@ def _draw_everyday_events(rng, member, horizon):
     if rng.random() < 0.15:
         start = rng.choice((0, rng.randrange(horizon))) * _MINUTE
         schedule(start, "source", partial(commit, replicas=0))
-        end = start + rng.randint(5, 180) * _MINUTE
-        schedule(end, "source", partial(commit, replicas=None))
-        if not is_parallel(world.written_policy.strategy):
-            member.burst.append(world.now + end)  # the replicas return on stable, and are updated again
+        schedule(start + rng.randint(5, 180) * _MINUTE, "source", partial(commit, replicas=None))
     if rng.random() < 0.15:
         start = timedelta()
         for name in (THIRD, rng.choice((BEFORE, AFTER)), THIRD, AFTER)[: rng.randint(2, 4)]:
@@ -170,6 +167,8 @@ def find_need(member):
     reached = Counter()
     completed = set()
     candidate = start = None
+    is_in_place = not is_parallel(world.written_policy.strategy)
+    need = member.rounds.to_replace(world.evictions)
     for snapshot in member.snapshots:
         if snapshot.state.stable == candidate:
             completed.add(start)
@@ -178,7 +177,14 @@ def find_need(member):
             start = (candidate, sum(time <= snapshot.now for time in member.burst))
         parts = snapshot.component_counts.get(candidate, {})
         reached |= Counter({start: max((count.existing for count in parts.values()), default=0)})
-    need = member.rounds.to_replace(world.evictions)
+        if (
+            reached[start]
+            and not snapshot.pods
+            and not any(snapshot.desired_replicas.values())
+            and is_in_place
+        ):
+            # After a scale to zero, the replicas return on stable and are updated again.
+            need += member.rounds.to_reach(reached.pop(start))
     for start, replicas in reached.items():
         revision, _ = start
         if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
