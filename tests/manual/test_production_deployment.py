@@ -3,20 +3,27 @@
 Kubernetes' own controllers are real, and clients follow their EndpointSlices.
 """
 
+import json
+import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import yaml
 
+from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command
 from tests.commits.application import Application
 from tests.commits.node import CONTROLLERS
 from tests.manual.deployment_team import Team
 from tests.manual.guide import follows
-from tests.manual.production import NAMESPACE, SET_UP, finish_install, open_production
-from tests.servers.sync_tools import real_controllers
+from tests.manual.production import NAMESPACE, SET_UP, finish_install, install, open_production
+from tests.servers.sync_tools import argocd, real_controllers
+from tests.upgrade.unpacking import start_passes, unpack_release
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
+LAST_RELEASE = "f2e99fd0"
 FIRST = Application()
 SECOND = Application(tag=2, port=8080)
 THIRD = Application(tag=3, port=8080)
@@ -81,3 +88,58 @@ def test_hand_over_new_port_and_blocked_abort_fail_no_request(guide, team, tmp_p
     team.run_until("Aborted")
     assert "immutable" in guide.shell("gitops-rollout doctor || true")
     assert address in (service["spec"]["clusterIP"] for service in team.list("/api/v1", "services"))
+
+
+def run_old_pass(old, team, settings):
+    team.serve_requests()
+    request = {"settings": settings, "now": team.now.isoformat(), "abort": False}
+    print(json.dumps(request), file=old.stdin, flush=True)
+    summary = json.loads(old.stdout.readline())
+    team._merge_pull_requests()
+    team.tool.resync()
+    return summary
+
+
+@follows("start/production.md", *SET_UP)
+@pytest.mark.repeats("tests/reconcile/test_clients_path.py")
+def test_a_rollout_of_the_last_release_finishes_after_the_upgrade(guide, team, tmp_path):
+    checkout = unpack_release(LAST_RELEASE, tmp_path / "release")
+    guide.stand_in("gitops-rollout", f'PYTHONPATH={checkout} exec {sys.executable} -m gitops_rollout "$@"')
+    assert "0.3.0" in guide.shell("gitops-rollout --version")
+    if team.tool.name == "argocd":  # that release's Applications need a project that allows every namespace
+        anywhere = {"destinations": [{"server": "*", "namespace": "*"}]}
+        assert team.tool.objects.patch(argocd.INSTALLED[-1], {"spec": anywhere}, "admin").status == 200
+    old_owner = team.sync_folder("models", "models")
+    team.until(lambda: team.call() == {"1"})
+    stable = team.pods()
+    (address,) = (service["metadata"]["uid"] for service in team.list("/api/v1", "services"))
+    variables = install(guide, team, tmp_path)
+    team.tool.objects.delete(old_owner)
+    settings = yaml.safe_load(Path(variables["GITOPS_ROLLOUT_CONFIG"]).read_text())
+
+    with start_passes(checkout) as old:
+        passes = (run_old_pass(old, team, settings) for _ in range(30))
+        next(each for each in passes if each["done"] and not each["wrote"])
+        team.push(files(Application(tag=2)))
+        candidate = next(each["candidate"] for each in passes if each["candidate"] and not each["wrote"])
+        # The other process cannot reach the stand-in pods, so its probe is passed by hand.
+        guide.shell(f"gitops-rollout check pass chat --name probe --revision {candidate} --attempt 1")
+        next(None for _ in passes if team.call() == {"1", "2"})
+    both = team.pods()
+    assert (len(both), len(team.merged), stable.keys() < both.keys()) == (2, 1, True)
+
+    guide.stand_in("gitops-rollout", f'exec {sys.executable} -m gitops_rollout "$@"')
+    guide.shell(
+        "rm -r install && gitops-rollout init --deploy install --image registry.acme.example/new:1\n"
+        "kubectl --context production apply -k install"
+    )
+    team.settings = load_settings(Path(variables["GITOPS_ROLLOUT_CONFIG"]))
+    for report, chat in team.passes():
+        assert team.pods().keys() <= both.keys()
+        if status_of(chat).reason == "Stable" and report.had_nothing_to_push:
+            break
+    assert (team.sync_and_call(), team.pods().keys()) == ({"2"}, both.keys() - stable.keys())
+    assert len(team.merged) == 1
+    assert address in (service["metadata"]["uid"] for service in team.list("/api/v1", "services"))
+    with team.service(variables):
+        guide.run()
