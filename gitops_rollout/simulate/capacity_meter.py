@@ -65,7 +65,18 @@ class CapacityMeter:
         if capacity != self.capacity or sizes != self.sizes:
             is_forced = meter.is_drop_forced and capacity < 1
             meter = replace(meter, capacity=capacity, sizes=sizes, idle=timedelta(), is_drop_forced=is_forced)
-        return meter
+        return replace(meter, idle=timedelta()) if _reverses_drain(before, after) else meter
+
+
+def _reverses_drain(before: WorldSnapshot, after: WorldSnapshot) -> bool:
+    """Return whether an abandoned candidate returns all traffic, so that its drain follows stable's."""
+    state = after.state
+    if state is None or not state.phase.abandons_candidate:
+        return False
+    return ([*before.traffic_split.plain], [*after.traffic_split.plain]) == (
+        [state.candidate],
+        [state.stable],
+    )
 
 
 def is_removing_failure(snapshot: WorldSnapshot) -> bool:
