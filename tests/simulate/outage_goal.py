@@ -31,7 +31,7 @@ from gitops_rollout.simulate.mistakes import Mistake
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.fleet import Fleet, Member
-from tests.simulate.support.needed_minutes import Rounds
+from tests.simulate.support.needed_minutes import Need, Rounds
 from tests.simulate.support.random_policies import build_source, draw_policy, with_service_route
 
 FIRST_WIDE_SEED = 100_000
@@ -166,6 +166,7 @@ def find_need(member):
     world = member.world
     reached = Counter()
     completed = set()
+    drained = set()
     candidate = start = None
     is_in_place = not is_parallel(world.written_policy.strategy)
     need = member.rounds.to_replace(world.evictions)
@@ -175,6 +176,8 @@ def find_need(member):
         if snapshot.state.candidate != candidate:
             candidate = snapshot.state.candidate
             start = (candidate, sum(time <= snapshot.now for time in member.burst))
+        if snapshot.state.published.weight == 100:
+            drained.add(start)
         parts = snapshot.component_counts.get(candidate, {})
         reached |= Counter({start: max((count.existing for count in parts.values()), default=0)})
         if (
@@ -184,12 +187,17 @@ def find_need(member):
             and is_in_place
         ):
             # After a scale to zero, the replicas return on stable and are updated again.
-            need += member.rounds.to_reach(reached.pop(start))
+            lost = (candidate, snapshot.now)
+            reached[lost] = reached.pop(start)
+            if start in drained:
+                drained.add(lost)
     for start, replicas in reached.items():
         revision, _ = start
         if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
             continue
         need += member.rounds.to_reach(replicas)
+        if start in drained and replicas < member.rounds.replicas and member.rounds.missing:
+            need += Need(short=world.written_policy.timeouts.drain / 60)  # its last round had begun
         if start not in completed:
             need += member.rounds.to_return(replicas, has_failed=bool(world.faults) or member.is_aborted)
     return need
