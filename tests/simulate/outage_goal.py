@@ -161,15 +161,14 @@ def draw_fleet(seed):
     return Fleet((), pool, members, is_eager=rng.random() < 0.2)
 
 
-def find_need(member):
-    """Add up the need of each started revision. A second try needs nothing, unless a commit asks for it."""
+def _list_tries(member):
+    """Return the replicas that each try reached, the tries that completed, and those that got all traffic."""
     world = member.world
     reached = Counter()
     completed = set()
     drained = set()
     candidate = start = None
     is_in_place = not is_parallel(world.written_policy.strategy)
-    need = member.rounds.to_replace(world.evictions)
     for snapshot in member.snapshots:
         if snapshot.state.stable == candidate:
             completed.add(start)
@@ -191,6 +190,14 @@ def find_need(member):
             reached[lost] = reached.pop(start)
             if start in drained:
                 drained.add(lost)
+    return reached, completed, drained
+
+
+def find_need(member):
+    """Add up the need of each started revision. A second try needs nothing, unless a commit asks for it."""
+    world = member.world
+    reached, completed, drained = _list_tries(member)
+    need = member.rounds.to_replace(world.evictions)
     for start, replicas in reached.items():
         revision, _ = start
         if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
