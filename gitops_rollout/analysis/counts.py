@@ -106,6 +106,9 @@ class Counts:
 
     def _count_above(self, seconds: float, start: int, end: int) -> list[float]:
         zeros = [0.0] * end
+        if seconds in self.buckets and 0 <= seconds < inf:  # nothing to interpolate
+            above = map(sub, self.buckets.get(inf, zeros)[start:end], self.buckets[seconds][start:end])
+            return [count if count > 0 else 0 for count in above]
         low = max((edge for edge in self.buckets if edge <= seconds), default=0)
         high = min((edge for edge in self.buckets if edge > max(0, seconds)), default=inf)
         weight = max(0, seconds - low) / (high - low)

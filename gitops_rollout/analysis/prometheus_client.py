@@ -9,7 +9,6 @@ import base64
 import re
 import string
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from operator import lt
@@ -24,12 +23,11 @@ from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.api.settings.settings import Secret as SecretSetting
 from gitops_rollout.errors import BadSettings, CredentialsRefused, MetricsUnavailable, NoAnswer
 from gitops_rollout.net.http import (
-    HttpRequest,
     HttpResponse,
+    PostEndpoint,
     TooMuch,
     Unanswered,
     sanitize_server_text,
-    send_request,
 )
 from gitops_rollout.net.retry_after import Pauses, parse_retry_after
 from gitops_rollout.net.secrets import SecretReader
@@ -82,13 +80,8 @@ class PrometheusClient:
         self._settings, self._timeout_seconds = settings, timeout_seconds
         self._session, self._pauses = Session(), pauses or PAUSES
         self._tenant = f"{settings.url} {settings.headers}"
-        self._ca_file = settings.ca_file
+        self._endpoints: dict[str, PostEndpoint] = {}
         self._is_victoria = False
-        # Read the proxy and CA variables once. `requests` would scan the environment for each query.
-        with suppress(ValueError):  # an invalid URL fails the queries, not the pass
-            found = self._session.merge_environment_settings(settings.url, {}, None, settings.ca_file, None)
-            self._session.proxies, self._session.trust_env = dict(found["proxies"]), False
-            self._ca_file = found["verify"] if isinstance(found["verify"], str) else None
 
     def at(self, query: str, moments: Sequence[datetime]) -> tuple[Series, ...]:
         first, last = moments[0], moments[-1]
@@ -121,10 +114,8 @@ class PrometheusClient:
         # count as unavailable. It is in milliseconds because Prometheus does not accept fractions such as
         # `4.5s`.
         form = _encode_form({**arguments, "timeout": f"{int(900 * self._timeout_seconds)}ms"})
-        url = f"{self._settings.url}/api/v1/{endpoint}"
         try:
-            request = HttpRequest("POST", url, form, headers=self._request_headers(), ca_file=self._ca_file)
-            response = send_request(self._session, request, self._timeout_seconds)
+            response = self._get_endpoint(endpoint).post(form, self._request_headers(), self._timeout_seconds)
             self._obey_retry_after(response)
             self._is_victoria |= "X-Server-Hostname" in response.headers
             parsed = _Response.model_validate_json(response.body)
@@ -156,6 +147,12 @@ class PrometheusClient:
             if "PromQL info:" not in text(warning):
                 raise NoAnswer(f"it gives a partial result: {self._sanitize(warning)}")
         return tuple(_to_series(parsed.data))
+
+    def _get_endpoint(self, name: str) -> PostEndpoint:
+        if name not in self._endpoints:
+            url = f"{self._settings.url}/api/v1/{name}"
+            self._endpoints[name] = PostEndpoint(self._session, url, self._settings.ca_file)
+        return self._endpoints[name]
 
     def _obey_retry_after(self, response: HttpResponse) -> None:
         seconds = parse_retry_after(response.headers.get("Retry-After", ""))

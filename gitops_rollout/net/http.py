@@ -6,12 +6,15 @@ never retried; the next pass does that.
 
 import re
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager
+from copy import copy
 from dataclasses import dataclass
 
 from requests import PreparedRequest, Response, Session
 from requests.auth import AuthBase
 from requests.exceptions import RequestException, SSLError
+from requests.structures import CaseInsensitiveDict
 from urllib3.exceptions import HTTPError
 
 MAX_RESPONSE_BYTES = 2**25
@@ -50,8 +53,9 @@ class HttpResponse:
 def send_request(session: Session, request: HttpRequest, seconds: float) -> HttpResponse:
     """Send a request with a deadline of `seconds`. Raises Unanswered if no complete response arrives."""
     deadline = time.monotonic() + seconds
-    try:
-        with session.request(
+    with (
+        _translate_errors(),
+        session.request(
             request.method,
             request.url,
             params=request.query,
@@ -61,8 +65,46 @@ def send_request(session: Session, request: HttpRequest, seconds: float) -> Http
             verify=request.ca_file or True,
             allow_redirects=False,
             stream=True,
-        ) as response:
+        ) as response,
+    ):
+        return HttpResponse(response.status_code, response.headers, _read_body(response, deadline))
+
+
+class PostEndpoint:
+    """A URL that gets thousands of POST requests, under the rules of `send_request`.
+
+    `Session.request` parses the URL, merges its settings and scans the environment each time, which costs as
+    much as sending. Here that happens once.
+    """
+
+    def __init__(self, session: Session, url: str, ca_file: str | None) -> None:
+        """Raises Unanswered if the URL is invalid."""
+        self._cookies = session.cookies
+        self._template = PreparedRequest()
+        with _translate_errors():
+            self._template.prepare("POST", url, session.headers, auth=_HeaderAuth({}))
+            self._adapter = session.get_adapter(url)
+        self._options = session.merge_environment_settings(url, {}, stream=True, verify=ca_file, cert=None)
+
+    def post(self, body: bytes, headers: Mapping[str, str], seconds: float) -> HttpResponse:
+        deadline = time.monotonic() + seconds
+        request = copy(self._template)
+        request.body = body
+        request.headers = CaseInsensitiveDict(
+            {**request.headers, **headers, "Content-Length": str(len(body))}
+        )
+        # A load balancer's cookie keeps the requests on one replica of the server.
+        if self._cookies:
+            request.prepare_cookies(self._cookies)
+        with _translate_errors(), self._adapter.send(request, timeout=seconds, **self._options) as response:
+            self._cookies.update(response.cookies)
             return HttpResponse(response.status_code, response.headers, _read_body(response, deadline))
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    try:
+        yield
     except SSLError:
         raise Unanswered(
             "TLS failed (SSLError); if a private authority signed its certificate, name that in caFile"

@@ -1,6 +1,7 @@
 """Test the Prometheus client: authentication, error responses, malformed results and timeouts."""
 
 import json
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -50,6 +51,23 @@ def test_the_proxy_variables_apply(monkeypatch, no_proxy, requests):
         monkeypatch.setenv("no_proxy", no_proxy)
         ask(MetricsSettings(server.url))
     assert (len(proxy.asked), len(server.asked)) == requests
+
+
+def test_a_load_balancers_cookie_returns_with_later_queries():
+    with (
+        canned_server(body=json.dumps(EMPTY_RESULT).encode()) as server,
+        closing(PrometheusClient(MetricsSettings(server.url), 20)) as client,
+    ):
+        for replica in "ab":
+            server.cookie = f"replica={replica}; Path=/"
+            client.samples("up[1m]", after_noon(1))
+            client.at("up", [after_noon(1)])
+    assert [headers.get("cookie") for headers in server.asked] == [
+        None,
+        "replica=a",
+        "replica=a",
+        "replica=b",
+    ]
 
 
 def test_an_invalid_port_makes_the_server_unavailable(monkeypatch):

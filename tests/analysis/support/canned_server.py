@@ -16,6 +16,7 @@ class CannedServer:
     location: str = ""
     url: str = ""
     retry_after: str = ""
+    cookie: str = ""
     drip: float = 0
     """The seconds to wait before each byte."""
     asked: list[dict[str, str]] = field(default_factory=list)
@@ -41,6 +42,8 @@ def canned_server(status: int = 200, body: bytes | None = b"", location: str = "
                 self.send_header("Location", canned.location)
             if canned.retry_after:
                 self.send_header("Retry-After", canned.retry_after)
+            if canned.cookie:
+                self.send_header("Set-Cookie", canned.cookie)
             self.end_headers()
             for at in range(0, len(canned.body), 1 if canned.drip else len(canned.body)):
                 if canned.stopped.wait(canned.drip):
