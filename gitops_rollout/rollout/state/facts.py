@@ -366,6 +366,9 @@ class Observation:
         ready = self.serving_replicas.get(revision, {})
         return {name: count for name, count in ready.items() if name not in self.planners}
 
+    def has_ready_replica(self, revision: str | None) -> bool:
+        return any(self.request_replicas(revision or "").values())
+
     def answer_to(self, fact: Fact) -> Answer:
         return self.answers.get(fact, Answer.UNKNOWN)
 

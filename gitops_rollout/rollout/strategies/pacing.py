@@ -53,12 +53,12 @@ def count_next_stops(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
     state = builder.state
     if state.candidate in inputs.observation.capacity_waits:
         return {}  # it stops none until its pending pods are ready
-    scopes = inputs.kind.ordinal_scopes(state.accepted.controls)
     partition = state.partition or {}
     stops = {}
     for name, reached in _find_reached(inputs, builder).items():
-        if name in scopes and scopes[name].max_unavailable and reached > partition[name]:
-            stops[name] = min(reached - partition[name], scopes[name].max_unavailable)
+        scope = inputs.kind.ordinal_scopes(state.accepted.controls).get(name)
+        if scope is not None and scope.max_unavailable and reached > partition[name]:
+            stops[name] = min(reached - partition[name], scope.max_unavailable)
     return stops
 
 

@@ -126,7 +126,7 @@ def end_stalled_replacement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuil
         return None
     waited = inputs.now - parse_timestamp(clocks.last_progress(state))
     # A review can take days. Only the fix of a candidate that cannot serve is worth that wait.
-    can_serve = any(inputs.observation.request_replicas(state.candidate or "").values())
+    can_serve = inputs.observation.has_ready_replica(state.candidate)
     awaits_review = can_serve and not decide_unattended(inputs, builder, gate).authorities
     is_late = builder.policy.proof is Proof.CLUSTER and (awaits_review or waited >= builder.limits.progress)
     if not (is_late or builder.policy.suspend or (hold is not None and hold.kind in _LONG_HOLDS)):

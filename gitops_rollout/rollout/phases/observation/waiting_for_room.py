@@ -51,7 +51,11 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
     waited = inputs.now - parse_timestamp(state.waiting_since) if state.waiting_since else timedelta()
     is_down = _is_down(inputs, builder)
     costs_nothing = is_down or (turn is not None and rounds.is_controller_surging(inputs, builder))
-    if not inputs.kind.splits and not costs_nothing and _has_ready_candidate(inputs, builder):
+    if (
+        not inputs.kind.splits
+        and not costs_nothing
+        and inputs.observation.has_ready_replica(builder.state.candidate)
+    ):
         return None  # the controller would delete those pods at once, before stable's have loaded
     is_long = waited >= _patience(builder, wait, is_down=is_down)
     is_harmful = is_long and (is_down or _is_stable_short(inputs, builder))
@@ -66,10 +70,6 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
         record = _delay_retry(inputs, builder, record)
     builder = builder.with_state(postponed=record)
     return _withdraw(builder) if is_down or was_postponed else _give_way(inputs, builder)
-
-
-def _has_ready_candidate(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    return any(inputs.observation.request_replicas(builder.state.candidate or "").values())
 
 
 def _patience(builder: PlanBuilder, wait: CapacityWait, *, is_down: bool) -> timedelta:
@@ -118,7 +118,7 @@ def _is_stable_short(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _would_lose_more(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether a return in place would stop serving pods, for others that find no more room."""
     state = builder.state
-    if not _has_ready_candidate(inputs, builder):
+    if not inputs.observation.has_ready_replica(builder.state.candidate):
         return False
     old, new = (
         builder.history.spec(inputs.key, builder.history[revision].text, state.accepted.controls)
