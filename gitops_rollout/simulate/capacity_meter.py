@@ -37,7 +37,10 @@ class CapacityMeter:
     spent: Mapping[Excuse, timedelta] = field(default_factory=dict)
     """The part of `excused` since the capacity was last whole, or a pod loaded or stopped."""
 
-    def after_step(self, before: WorldSnapshot, after: WorldSnapshot) -> "CapacityMeter":
+    def after_step(
+        self, before: WorldSnapshot, after: WorldSnapshot, *, is_parked: bool = False
+    ) -> "CapacityMeter":
+        """`is_parked` says that the source asks for no replica. Those that still drain are not missing."""
         meter = self
         if self.capacity < 1 and after.actor != "clock":
             elapsed = max(after.now - before.now, timedelta())
@@ -47,7 +50,7 @@ class CapacityMeter:
                 meter = replace(self, outage=self.outage + elapsed)
         serving = _count_serving(after)
         sizes = {
-            name: min(desired, max(self.sizes.get(name, 0), serving[name]))
+            name: 0 if is_parked else min(desired, max(self.sizes.get(name, 0), serving[name]))
             for name, desired in _desired_replicas(after).items()
         }
         shares = [Fraction(serving[name], size) for name, size in sizes.items() if size]

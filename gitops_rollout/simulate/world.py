@@ -17,7 +17,7 @@ from random import Random
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
-from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
@@ -241,7 +241,7 @@ class World:
             self._count_loads(before)
             self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now, pending)
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
-        self.meter = self.meter.after_step(before, self.snapshot)
+        self.meter = self.meter.after_step(before, self.snapshot, is_parked=self._is_parked())
         if self.has_scalers:
             self.judge(
                 COUNT_IS_KEPT,
@@ -274,6 +274,14 @@ class World:
         }
         loads = len(started & with_gpus if with_gpus else started)
         self.meter = replace(self.meter, model_loads=self.meter.model_loads + loads)
+
+    def _is_parked(self) -> bool:
+        """Return whether the source asks for zero replicas, and no autoscaler overrules it."""
+        source = self.source_state
+        if source.replicas != 0 or source.mistake or self.has_scalers:
+            return False
+        policy = source.desired.policy
+        return policy is None or policy.replicas_from is not ReplicasFrom.CLUSTER
 
     def judge(self, invariant: Invariant, violation: str = "", excuses: tuple[Excuse, ...] = ()) -> None:
         """Count a check of an invariant of a whole pass or run, and record its violation, if any."""

@@ -332,6 +332,7 @@ FOUND_FAULTS = {
     "an unknown field of a Deployment's spec was rolled out": 100091,
     "the only step soaked after stable had made room, and before that room was used": 100313,
     "a return without a cluster stopped the only ready one of two replicas in place": 100483,
+    "replicas that drained for a scale to zero counted as missing": 500134,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
