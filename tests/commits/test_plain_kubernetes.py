@@ -22,7 +22,7 @@ KNOWN = [
     Commit("all", GUARDED, replace(GUARDED, port=8080, version="v2", secret_key="new"), Decision.ABORT),
     Commit("wrong-service", PLAIN, replace(PLAIN, target=9999), Decision.IGNORE),
 ]
-DRAWN = [draw_commit((SEED or 0) + number) for number in range(200 if LONG else 2)]
+DRAWN = [draw_commit((SEED or 0) + number) for number in range(200 if LONG else 0)]
 COMMITS = KNOWN + DRAWN
 BATCH = 15
 

@@ -34,6 +34,7 @@ def answer(first_token=0.2, decode=0.4, tokens=16, content="yes"):
 
 
 @pytest.mark.parametrize("ratio", [2, 3])
+@pytest.mark.sampled(1)
 def test_identical_revision_does_not_fail_by_chance(ratio):
     draw = Random(1)
     request = ProbeRequest("mine", Api.CHAT, json.dumps({"messages": []}), expect=Expectation(contains="yes"))

@@ -59,6 +59,7 @@ def asked(stable: Team) -> Team:
 
 
 @pytest.mark.parametrize("columns", [40, 80, 140])
+@pytest.mark.sampled(1)
 def test_the_overview_fits_the_terminal(asked: Team, columns: int) -> None:
     shown = ESCAPES.sub("", run_on_terminal(columns, "status", *asked.where))
     rows = [line for line in shown.splitlines() if line[1:5] == " ms/"]

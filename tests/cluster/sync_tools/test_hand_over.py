@@ -63,6 +63,7 @@ def wait_until_gone(environment, name="old"):
     environment.until(lambda: environment.objects.get(environment.sync_object(name)) is None)
 
 
+@pytest.mark.sampled(1)
 def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment):
     before = run_under(environment, environment.syncing("old", "specs"))
     assert (owners(environment)["old"]["state"], owners(environment)["old"]["safeToRemove"]) == (

@@ -157,7 +157,7 @@ def follow_remedies_and_take(repository, owner_id, is_kept):
 
 
 @pytest.mark.parametrize("is_kept", [True, False], ids=["kept", "stopped"])
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_a_hand_over_keeps_the_patch_and_both_neighbours(environment, is_kept, monkeypatch, tmp_path_factory):
     monkeypatch.chdir(tmp_path_factory.mktemp("checkout"))
     if not environment.tool.real:

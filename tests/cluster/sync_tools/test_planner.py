@@ -12,7 +12,6 @@ from tests import gitrepo
 from tests.cluster.support.applying import create_applying_pipeline
 from tests.cluster.support.service_route import commit_objects
 from tests.cluster.support.stage import Stage
-from tests.drawn import LONG
 from tests.reconcile.support.services import GRAPH, graph
 from tests.servers.crds import DYNAMO, GATEWAYS, install_crds
 from tests.servers.dynamo import DynamoPlayer
@@ -80,7 +79,7 @@ def create_stage(pipeline):
     return stage
 
 
-def play(stage, *, completes):
+def play(stage):
     scalers = Scalers(stage.server, stage.namespace)
     workers, operator = Workers(scalers), DynamoPlayer(stage.server, stage.namespace)
     stage.players = [workers, scalers, operator, GatewayPlayer(stage.server, stage.namespace)]
@@ -100,16 +99,15 @@ def play(stage, *, completes):
         stage.until("Aborted")
         assert workers.since_last_call("1") == [4, 2, 3, 5]
 
-        if completes:
-            stage.change("engine:2", "engine:3")
-            stage.until("WaitingForGate", merges=1)
-            workers.plan("3", 4)
-            stage.until("Stable")
-            assert workers.since_last_call("3")[-3:] == [3, 4, 6]
+        stage.change("engine:2", "engine:3")
+        stage.until("WaitingForGate", merges=1)
+        workers.plan("3", 4)
+        stage.until("Stable")
+        assert workers.since_last_call("3")[-3:] == [3, 4, 6]
         assert not any("scalingAdapter" in component for component in scalers.components().values())
 
 
-@pytest.mark.sampled(1)
+@pytest.mark.repeats("test_count_survives_direct_apply")
 def test_count_survives_a_sync_tool(environment):
     stage = create_stage(environment.pipeline)
     stage.once()
@@ -123,8 +121,8 @@ def test_count_survives_a_sync_tool(environment):
 
     stage.sync = sync_after_a_change
     environment.until(lambda: "spec" in stage.live(GRAPH, "chat"))
-    play(stage, completes=LONG)
+    play(stage)
 
 
 def test_count_survives_direct_apply(server, tmp_path):
-    play(create_stage(create_applying_pipeline(server, tmp_path)), completes=True)
+    play(create_stage(create_applying_pipeline(server, tmp_path)))

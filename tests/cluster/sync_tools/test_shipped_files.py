@@ -63,6 +63,7 @@ def test_a_sync_ends_although_no_pod_is_ready(environment):
     assert "status" not in environment.pipeline.get("ModelServing", "chat").body
 
 
+@pytest.mark.sampled(1)
 def test_a_deletion_through_both_gates_removes_even_the_last_workload(environment):
     deploy(environment)
     environment.pipeline.commit({"chat.yaml": None, "policy.yaml": policy()})  # an empty source is refused

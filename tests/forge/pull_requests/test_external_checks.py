@@ -27,6 +27,7 @@ def advance(team):
     return team.refs()[team.gate()]
 
 
+@pytest.mark.any_forge
 def test_a_status_on_a_rewritten_gate_counts_without_any_cache(asked):
     require_check(asked)
     evaluated = advance(asked)

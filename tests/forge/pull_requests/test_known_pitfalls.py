@@ -36,6 +36,7 @@ def test_gate_merged_outside_the_forge_is_not_proposed_again(asked: Team) -> Non
     assert asked.request().number != first.number
 
 
+@pytest.mark.any_forge
 def test_conflicting_gate_branch_is_rebuilt_in_the_same_pull_request(asked: Team) -> None:
     first = asked.request()
     asked.commit({"specs/policy.yaml": policy(spec="{steps: [1, 50%, 100%], revisionHistoryLimit: 5}")})
