@@ -21,15 +21,19 @@ class RealJourney(Journey):
 
     def _write_pod_statuses(self):
         """Also place the pods that Kthena then creates, or the injected clock makes them wait for room."""
+        path = f"/api/v1/namespaces/{self.stage.namespace}/pods"
+        for pod in self._list("/api/v1", "pods"):
+            metadata = pod["metadata"]
+            if "deletionTimestamp" in metadata:  # a placed pod stays until its kubelet removes it
+                options = {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}}
+                self.server.ask("DELETE", f"{path}/{metadata['name']}", options)
         super()._write_pod_statuses()
         self.operator.tick()
         for pod in self._list("/api/v1", "pods"):
             if pod["status"]["phase"] == "Pending" and not pod["spec"].get("nodeName"):
                 name = pod["metadata"]["name"]
                 binding = {"metadata": {"name": name}, "target": {"kind": "Node", "name": "node"}}
-                self.server.ask(
-                    "POST", f"/api/v1/namespaces/{self.stage.namespace}/pods/{name}/binding", binding
-                )
+                self.server.ask("POST", f"{path}/{name}/binding", binding)
 
     def _write_status(self, pod, ready, restarts):
         container = {"name": "main", "image": pod["spec"]["containers"][0]["image"], "imageID": ""}
