@@ -2,6 +2,7 @@
 
 from dataclasses import fields, replace
 from datetime import timedelta
+from itertools import groupby
 from random import Random
 
 import pytest
@@ -236,6 +237,23 @@ def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     fleet.run(hours=3)
     assert member.is_updated
     assert_loses_only(fleet, member, loads=2)
+
+
+def test_a_pause_that_the_controller_has_overtaken_restarts_no_replica():
+    """The pause is not synced in time, so the outsider gets a GPU for its hour, as under `kubectl apply`."""
+    fleet = Fleet([build_source("chat", "serving", 4, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
+    (member,) = fleet.members
+    fleet.run(hours=0.3)
+    for agent in member.world.sync_agents:
+        agent.stall(fleet.now + 45 * MINUTE)
+    fleet.pool.queue_foreign_pod(fleet.now, HOUR)
+    fleet.run(hours=8)
+    partitions = (
+        snapshot.state.published.partition for snapshot in member.snapshots if snapshot.state.candidate
+    )
+    assert [partition for partition, _ in groupby(partitions)] == [0, 3, 2, 1, 0]
+    assert (member.is_updated, member.world.meter.model_loads, member.world.meter.lowest) == (True, 4, 0.75)
+    assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
 
 
 def start_routed_in_place(replicas, **fields):
