@@ -129,7 +129,7 @@ def read_others(team):
     return [(live["metadata"]["uid"], live.get("spec") or live["data"]) for live in lives]
 
 
-@pytest.mark.parametrize("tool", ["flux"])
+@pytest.mark.parametrize("tool", ["flux"], ids=["real-flux"])
 @follows("start/production.md", *SET_UP)
 def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(registry, guide, team, tmp_path):
     deploy_with_flux(team, registry)
@@ -193,7 +193,7 @@ def argocd_application(team, registry, tag):
     return {"apps/chat.yaml": document(*argocd.APPLICATION, "chat", "argocd", spec=spec)}
 
 
-@pytest.mark.parametrize("tool", ["argocd"])
+@pytest.mark.parametrize("tool", ["argocd"], ids=["real-argocd"])
 @follows("start/production.md", *SET_UP)
 def test_application_stays_stopped_below_its_parent_while_its_edits_roll_out(registry, guide, team, tmp_path):
     values = {"values/chat.yaml": "{host: chat.example, zone: CET}"}
