@@ -27,6 +27,7 @@ class RealJourney(Journey):
             if "deletionTimestamp" in metadata:  # a placed pod stays until its kubelet removes it
                 options = {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}}
                 self.server.ask("DELETE", f"{path}/{metadata['name']}", options)
+                self.operator.tick()
         super()._write_pod_statuses()
         self.operator.tick()
         for pod in self._list("/api/v1", "pods"):
