@@ -150,8 +150,8 @@ def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds)
     """Return the replicas of each component, of both revisions together, that must keep serving."""
     state = builder.state
     targets = _policy_targets(inputs, builder)
+    can_serve = all(ready.get(name) for name in _request_components(inputs, builder) & targets.keys())
     if state.published.failing:
-        can_serve = all(ready.get(name) for name in _request_components(inputs, builder) & targets.keys())
         lacks_room = state.stable in inputs.observation.capacity_waits
         if can_serve or lacks_room or builder.policy.capacity.max_surge is not None:
             return dict.fromkeys(targets, 1)
@@ -159,6 +159,8 @@ def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds)
     if _must_make_room(inputs, builder):
         for name, count in graphs.replicas_of(state, state.candidate).items():
             usable[name] = min(usable.get(name, count), count - 1)
+        if not can_serve:  # the scheduler may have given all room to one kind of worker
+            ready = dict.fromkeys(ready, 0)
     for name in targets.keys() & usable.keys() & ready.keys():
         targets[name] = max(1, min(targets[name], ready[name] + usable[name]))
     return targets
