@@ -63,7 +63,11 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if has_enough or any(split.candidate for split in splits.values()):
         return builder
     lowest = builder.state.lowest_partition or {}
-    return _revert_upper_half(inputs, _with_partition(builder, lowest))
+    stopped = _with_partition(builder, lowest)
+    is_unseen = builder.policy.proof is not Proof.CLUSTER and not observation.answers
+    if is_unseen and all(lowest.values()) and _may_have_one_ready(inputs, stopped):
+        return builder  # that replica serves until the gate or the deadline moves its traffic
+    return _revert_upper_half(inputs, stopped)
 
 
 def _has_replaced_pending(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -88,12 +92,20 @@ def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 
 def _may_have_one_ready(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the second of two replicas may still load, so that reverting the first is an outage."""
+    """Return whether the candidate's second replica may still load, so that only its first one serves."""
     state = builder.state
     is_just_merged = builder.previous is not None and builder.previous.partition != state.partition
     is_recent = inputs.now - parse_timestamp(state.since.changed) < builder.limits.reload
-    splits = routing.component_splits(inputs.kind, builder.history, state)
-    return (is_just_merged or is_recent) and routing.ReplicaSplit(total=2, stable=0) in splits.values()
+    for split in routing.component_splits(inputs.kind, builder.history, state).values():
+        # The merge of a weight that needs both replicas confirms them. The last replica has no such gate.
+        is_unconfirmed = (
+            state.published.replicas_for_traffic(split.total) < 2
+            if split.stable
+            else is_just_merged or is_recent
+        )
+        if split.candidate == 2 and is_unconfirmed:
+            return True
+    return False
 
 
 def awaits_unseen_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
