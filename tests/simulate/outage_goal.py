@@ -19,7 +19,6 @@ from random import Random
 from unittest.mock import patch
 
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.reconcile import publisher
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.observer import observe_world
@@ -163,12 +162,10 @@ def draw_fleet(seed):
 
 def _list_tries(member):
     """Return the replicas that each try reached, the tries that completed, and those that got all traffic."""
-    world = member.world
     reached = Counter()
     completed = set()
     drained = set()
     candidate = start = None
-    is_in_place = not is_parallel(world.written_policy.strategy)
     for snapshot in member.snapshots:
         if snapshot.state.stable == candidate:
             completed.add(start)
@@ -179,12 +176,7 @@ def _list_tries(member):
             drained.add(start)
         parts = snapshot.component_counts.get(candidate, {})
         reached |= Counter({start: max((count.existing for count in parts.values()), default=0)})
-        if (
-            reached[start]
-            and not snapshot.pods
-            and not any(snapshot.desired_replicas.values())
-            and is_in_place
-        ):
+        if reached[start] and not snapshot.pods and not any(snapshot.desired_replicas.values()):
             # After a scale to zero, the replicas return on stable and are updated again.
             lost = (candidate, snapshot.now)
             reached[lost] = reached.pop(start)
