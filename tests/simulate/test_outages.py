@@ -239,6 +239,29 @@ def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     assert_loses_only(fleet, member, loads=2)
 
 
+def test_stables_last_replica_serves_again_if_a_pending_pod_holds_its_stop_under_manual_proof():
+    policy = {
+        "proof": "Manual",
+        "strategy": "Parallel",
+        "renamesGraph": "Accepted",
+        "capacity": {"maxSurge": 0, "maxUnavailable": 1},
+        "steps": ["50%", "100%"],
+        "route": "Service/chat",
+    }
+    fleet = Fleet([build_source("chat", "deployment", 2, policy)], GpuPool(0))
+    (member,) = fleet.members
+    world = member.world
+    member.review_time = 10 * MINUTE
+    fleet.run(hours=3, until=lambda: world.snapshot.state.published.weight == 100)
+    fleet.pool.queue_foreign_pod(fleet.now, HOUR)
+    fleet.run(hours=2)
+    assert (world.snapshot.state.published.weight, world.meter.capacity) == (50, 1)
+    assert not world.users.open_gates()
+    fleet.pool.free += 1
+    fleet.run(hours=4)
+    assert (fleet.violations, member.is_updated) == ([], True)
+
+
 def test_a_pause_that_the_controller_has_overtaken_restarts_no_replica():
     """The pause is not synced in time, so the outsider gets a GPU for its hour, as under `kubectl apply`."""
     fleet = Fleet([build_source("chat", "serving", 4, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
@@ -351,6 +374,11 @@ FOUND_FAULTS = {
     "the only step soaked after stable had made room, and before that room was used": 100313,
     "a return without a cluster stopped the only ready one of two replicas in place": 100483,
     "replicas that drained for a scale to zero counted as missing": 500134,
+    "an abort gave all freed GPUs to one kind of stable's workers, and then stood still": 500486,
+    "a Manual gate idled stable's last replica, although pending pods kept it from stopping": 500489,
+    "an abort without a cluster stopped the only ready one of two updated replicas beside stable": 500776,
+    "managed routers soaked the last step while stable's last replicas were idle": 500806,
+    "a Parallel round that a scale to zero had undone was not counted as needed": 500996,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 

@@ -101,7 +101,7 @@ def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str])
     partition = state.partition or {}
     targets = _step_partitions(kind, state)
     unfinished = [name for name in begun if is_lower(targets.get(name, partition), partition)]
-    if not unfinished or gate.base_step not in (*unfinished, gates.DRAINED):
+    if not unfinished or gate.base_step not in (*unfinished, gates.DRAINED, gates.PROMOTE):
         return False
     if gate.partition is not None and state.has_route and _has_unused_room(kind, state):
         return True  # it only fills the room that stable has made
@@ -153,6 +153,13 @@ def _idles_stable(kind: Kind, state: State, gate: Gate) -> bool:
     return gate.weight == 100 and _may_divide_gate(state) and 0 < carried_share(kind, state) < 100
 
 
+def _only_idles_stable(kind: Kind, state: State, gate: Gate) -> bool:
+    """Return whether an undivided gate idles stable's last replicas, and puts no new ones to work."""
+    if gate.weight != 100 or _may_divide_gate(state):
+        return False
+    return 0 < carried_share(kind, state) <= state.published.traffic_percent < 100
+
+
 def _may_divide_gate(state: State) -> bool:
     # Under Manual proof, a second gate would need a second merge. A rollback has no soak to wait for.
     return state.accepted.parsed_policy.proof is Proof.CLUSTER and not gates.targets_former_stable(state)
@@ -188,7 +195,7 @@ def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None
     state = without_diversion(state)
     counts = kind.counts(state.accepted.controls)
     before = {**counts, **_stable_replicas(kind, state)}
-    if begins_last_round(kind, state, gate):
+    if begins_last_round(kind, state, gate) or _only_idles_stable(kind, state, gate):
         replaced = dict(state.partition or {})
     elif strategy_traits(kind).object_per_revision:
         missing = {**counts, **(state.partition or {})}

@@ -14,6 +14,7 @@ Terms:
 from dataclasses import replace
 from datetime import timedelta
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, timing
@@ -67,11 +68,7 @@ def act_on_observation(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
 def _apply_observation(inputs: PlanInput, published: PublishedState, builder: PlanBuilder) -> PlanBuilder:
     """Record health and soak progress, then make the most urgent change that the observation calls for."""
     if builder.policy.proof is not Proof.CLUSTER:
-        if builder.state.published.groups:
-            # No commit sets this count, so it also holds in the pass that applies a merge.
-            gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
-            builder = autoscaler.follow_group_count(inputs, builder, gate) or builder
-        return idle_replicas.end_stalled_replacement(inputs, builder) or builder
+        return _apply_under_manual_proof(inputs, published, builder)
     changed = (builder.state, builder.history) != (published.file.state, published.history)
     # The observation describes the commit that was read, and this pass is about to replace that commit.
     if not published.is_untouched or changed:
@@ -101,6 +98,23 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or _end_quiet_step(inputs, builder, gate)
         or _take_gate_if_ready(inputs, builder, gate)
     )
+
+
+def _apply_under_manual_proof(
+    inputs: PlanInput, published: PublishedState, builder: PlanBuilder
+) -> PlanBuilder:
+    """Keep ready replicas at work. Everything else is left to the people who merge."""
+    if builder.state.published.groups:
+        # No commit sets this count, so it also holds in the pass that applies a merge.
+        gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
+        builder = autoscaler.follow_group_count(inputs, builder, gate) or builder
+    room = inputs.desired.find_hold(HoldKind.ROOM)
+    if room is not None and published.is_untouched and builder.state == published.file.state:
+        gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
+        # Only this hold also keeps the traffic gate from opening again.
+        if timing.gate_timing(inputs, builder, gate).hold == room:
+            builder = idle_replicas.reuse_last_replicas(inputs, builder, gate) or builder
+    return idle_replicas.end_stalled_replacement(inputs, builder) or builder
 
 
 def _is_successor_imminent(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
