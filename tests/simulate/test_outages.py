@@ -386,3 +386,22 @@ DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LON
 @pytest.mark.parametrize("seed", sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values()}))
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []
+
+
+KNOWN_FAULTS = {
+    "a return for a newer commit stops a serving pod, whose GPU goes to an older pending pod": 500768,
+    "cleanup: Deadline leaves an object behind if the sync skips the removal of its protection": 500826,
+    "a newer commit in place drains all updated replicas at once": 500978,
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=pytest.mark.xfail(strict=True, reason=reason))
+        for reason, seed in KNOWN_FAULTS.items()
+    ],
+)
+def test_rare_combinations_lose_only_the_minutes_that_their_policies_need(seed):
+    assert run_seed(seed).failures == []
