@@ -36,6 +36,7 @@ SHORTER = {
         "  - {name: canary, replicas: 25%, traffic: {weight: 10}}\n": "",
         "soak: Auto": "soak: 40s",
         "warmup: 2m": "warmup: 5s",
+        "probe, maxRatio: 2": "probe, maxRatio: 3",  # the slow revision must reach the metric checks
     },
     "install/service/gitops-rollout.yaml": {"interval: 30s": "interval: 10s"},
 }
