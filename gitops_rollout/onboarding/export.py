@@ -18,6 +18,7 @@ from gitops_rollout.cluster.observe.sync_status import compare_with_live
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, SOURCE_SPEC, restore_source_spec
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.values import without
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
@@ -34,6 +35,7 @@ from gitops_rollout.reconcile.snapshot import unknown_kind_problem
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
@@ -125,7 +127,7 @@ def _add_workload(export: Export, output: Output, location: WorkloadLocation, co
         )
         return
     state = published.file.state
-    if unfinished := _describe_unfinished(state, ref):
+    if unfinished := _describe_unfinished(location.kind, state, ref):
         export.obstacles.append(f"{ref}: {unfinished}")
         return
     if not published.is_untouched:
@@ -148,7 +150,8 @@ def _add_workload(export: Export, output: Output, location: WorkloadLocation, co
         if manifest.file not in published.file.files:
             continue  # a user's file, which is reported below
         is_unused_copy = kind == "ConfigMap" and name not in copies_in_use
-        if kind == "ControllerRevision" or is_unused_copy or manifest.file in retired_pools:
+        is_orphan = kind == key.kind and name in state.orphans
+        if kind == "ControllerRevision" or is_unused_copy or is_orphan or manifest.file in retired_pools:
             export.left_out.append(manifest.name)
         else:
             prefix = "configmap-" if kind == "ConfigMap" else ""
@@ -178,18 +181,22 @@ def _without_rewrite_record(exported: ExportedObject) -> ExportedObject:
     return exported.with_value({**restore_source_spec(exported.value), "spec": exported.value.get("spec")})
 
 
-def _describe_unfinished(state: State, ref: str) -> str:
+def _describe_unfinished(kind: Kind, state: State, ref: str) -> str:
     """Return the change that a workload is in the middle of, with the remedy; empty if it is at rest."""
     if state.offered is not None:
         return f"a rollout is in progress; finish it, or run: gitops-rollout abort {ref}"
     routed = state.routed
+    kind = kind.under(state.strategy)
+    has_running_orphan = any(
+        strategy_of(kind).emptied(kind, orphan) != orphan for orphan in state.orphans.values()
+    )
     if state.withdraw is not None:
         change = "its deletion"
     elif state.candidate is not None or state.autoscaling is not None:
         change = "a rollout or rollback"
     elif any(record.target is not None for records in state.planned.values() for record in records.values()):
         change = "the resizing of its workers"
-    elif state.orphans or any(graph.stage != "serving" for graph in state.graphs):
+    elif has_running_orphan or any(graph.stage != "serving" for graph in state.graphs):
         change = "the removal of an old object"
     elif routed is not None and routed.stage != "alone":
         change = "a change of its route"

@@ -7,6 +7,7 @@ it opens for a person. An urgent gate opens too, so that a merge can shorten the
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation.advance import missing_facts
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.output_branch.orphans import keep_until_next_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -30,16 +31,26 @@ def clean_up_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pl
         return builder
     if obstacle := _describe_obstacle(inputs, builder, gate):
         return builder.note("CLEANUP_HELD", f"{gate.step} does not pass at its deadline: {obstacle}")
+    builder = pool_lifecycle.delete_retired_objects(inputs, builder)
     if gate.step == DRAINED:
         builder = builder.note(
             "DRAIN_DEADLINE", "the drain deadline has passed: the unused pods of stable stop"
         )
     elif inputs.observation.answer_to(LIVE) is not Answer.YES and not state.shares_object:
-        names = ", ".join(graph.name for graph in state.graphs if graph.stage == "leaving")
-        message = f"{names} is removed unconfirmed: if the sync has been down, check that it is gone"
-        builder = builder.note("CLEANUP_UNCONFIRMED", message) if names else builder
-    builder = pool_lifecycle.delete_retired_objects(inputs, builder)
+        builder = _retire_unconfirmed(inputs, builder)
     return settle(inputs, take_gate(inputs, builder, gate, gate.approval(builder.approved_base)))
+
+
+def _retire_unconfirmed(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Keep the stopped objects. A sync that had skipped their last commit would never stop or prune them."""
+    state = builder.state
+    leaving = {graph.name for graph in state.graphs if graph.stage == "leaving"}
+    # The controller's Services are collected with the original object, and only this commit restores them.
+    owners = {inputs.key.name} if any(service.owned for service in state.followed_services) else set()
+    builder = keep_until_next_gate(inputs, builder, leaving - owners)
+    names = ", ".join(sorted(leaving - builder.state.orphans.keys()))
+    message = f"{names} is removed unconfirmed: if the sync has been down, check that it is gone"
+    return builder.note("CLEANUP_UNCONFIRMED", message) if names else builder
 
 
 def needs_no_review(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:

@@ -471,7 +471,7 @@ class State:
     released: tuple[str, ...] = ()
     """Like `Graph.released`, for a workload that is one object under its own name."""
     orphans: dict[str, Object] = field(default_factory=dict)
-    """Objects that appeared on the output branch without approval and are being removed, by name."""
+    """The objects that the next gate removes, by name: unapproved ones, and those stopped without proof."""
     controller: str | None = None
     """The controller profile that the running rollout was planned for."""
     verdicts: tuple[CheckVerdict, ...] = ()

@@ -50,11 +50,14 @@ def test_evidence_against_it_opens_the_gate(fact, answer):
     assert is_promoted(stage.through("drained"))
 
 
-def test_unconfirmed_removal_is_reported():
+def test_an_object_that_is_not_seen_to_stop_stays_empty_until_the_next_merge():
     stage = with_all_traffic()
+    name = stage.state.graph(stage.state.stable).name
     for _ in ("decode", "prefill", "the object"):
         stage.later(minutes=10).run_pass()
-    assert (stage.state.candidate, stage.codes) == (None, {"CLEANUP_UNCONFIRMED"})
+    assert (stage.state.candidate, stage.codes, [*stage.state.orphans]) == (None, set(), [name])
+    assert {component["replicas"] for component in stage.state.orphans[name]["spec"]["components"]} == {0}
+    assert stage.source(graph("engine:third")).settle().through("all").state.orphans == {}
 
 
 def test_stable_stays_during_a_freeze_or_while_one_could_be_missed():

@@ -5,11 +5,15 @@ before the next pass, or restoring an older folder can each publish such an obje
 (annotations that forbid its deletion). Argo CD and Flux would never prune it, so it would keep its GPUs
 forever. Like every deletion, its removal takes two commits: first the protection, then the object. The
 same holds for the pools of any workload with a route.
+
+An object that `cleanup: Deadline` has stopped without proof goes the same way.
 """
 
+from collections.abc import Collection
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
 from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.record import LABEL_DOMAIN
@@ -58,6 +62,20 @@ def retire_orphans(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuil
             builder = builder.note("ORPHAN_RETIRED", message)
     builder = _retire_restored_pools(inputs, builder)
     return builder if orphans == builder.state.orphans else builder.with_state(orphans=orphans)
+
+
+def keep_until_next_gate(
+    inputs: PublishedPlanInput, builder: PlanBuilder, names: Collection[str]
+) -> PlanBuilder:
+    """Go on publishing the named objects that have no replicas, so that even a late sync stops them."""
+    orphans = dict(builder.state.orphans)
+    for path, raw in inputs.published.file.files.items():
+        manifest = read_object(raw) if path.rpartition("/")[0] == "capacity" else {}
+        name = text(at(manifest, "metadata", "name"))
+        is_named = manifest.get("kind") == inputs.key.kind and name in names
+        if is_named and strategy_of(inputs.kind).emptied(inputs.kind, manifest) == manifest:
+            orphans[name] = _strip_annotations(manifest)
+    return builder.with_state(orphans=orphans)
 
 
 def _retire_restored_pools(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
