@@ -379,29 +379,13 @@ FOUND_FAULTS = {
     "an abort without a cluster stopped the only ready one of two updated replicas beside stable": 500776,
     "managed routers soaked the last step while stable's last replicas were idle": 500806,
     "a Parallel round that a scale to zero had undone was not counted as needed": 500996,
+    "a return for a newer commit stopped a serving pod, whose GPU went to an older pending pod": 500768,
+    "cleanup: Deadline left an object behind when the sync skipped the removal of its protection": 500826,
+    "a newer commit in place drained all updated replicas at once": 500978,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
 
 @pytest.mark.parametrize("seed", sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values()}))
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
-    assert run_seed(seed).failures == []
-
-
-KNOWN_FAULTS = {
-    "a return for a newer commit stops a serving pod, whose GPU goes to an older pending pod": 500768,
-    "cleanup: Deadline leaves an object behind if the sync skips the removal of its protection": 500826,
-    "a newer commit in place drains all updated replicas at once": 500978,
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "seed",
-    [
-        pytest.param(seed, marks=pytest.mark.xfail(strict=True, reason=reason))
-        for reason, seed in KNOWN_FAULTS.items()
-    ],
-)
-def test_rare_combinations_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []

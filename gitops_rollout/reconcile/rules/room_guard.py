@@ -2,7 +2,8 @@
 
 Kubernetes reserves nothing: a freed GPU goes to the first pending pod that fits. So a gate that stops pods
 first is held while the successor could not use their nodes, or other pods are ahead of it. Its reviewer is
-told if that could not be checked, and if the load will outlast the window.
+told if that could not be checked, and if the load will outlast the window. The same check precedes each
+round of a return for a newer revision.
 """
 
 from collections.abc import Callable, Sequence
@@ -26,7 +27,7 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.reconcile.rules.turns import find_demands
-from gitops_rollout.revision.history import REVISION_LABEL
+from gitops_rollout.revision.history import REVISION_LABEL, History
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
@@ -51,6 +52,9 @@ def guard_room(
 ) -> Plan:
     """Return `planned` with notices for its reviewer, or the plan under a hold."""
     state = planned.state
+    if cluster is not None and (before.is_superseded or state.is_superseded):
+        hold = _find_return_hold(inputs, before, planned.history, cluster)
+        return planned if hold is None else replan(inputs.with_holds(hold))
     if not planned.room.replaced or state.offered is None:
         return planned
     is_repair = inputs.observation.answer_to(Fact(FactType.ROUTABLE, before.candidate or "")) is Answer.NO
@@ -93,6 +97,34 @@ def guard_room(
         checklist=(*planned.checklist, *filter(None, notices)),
         watches_cluster=planned.watches_cluster or cluster is not None,
     )
+
+
+def _find_return_hold(
+    inputs: PlanInput, before: State, history: History, cluster: ClusterReader
+) -> Hold | None:
+    """Return a hold if a candidate that has not failed would free its GPUs for other pods than stable's."""
+    stable = history.get(before.stable)
+    if stable is None:
+        return None
+    kind = inputs.kind.under(before.strategy)
+    name = routing.object_name(before, before.candidate) or inputs.key.name
+    try:
+        pods = cluster.pods(inputs.key.namespace, kind.observed.pods(name))
+    except ClusterUnavailable:
+        return None  # stable's pods are not counted either, so nothing moves
+    wait = inputs.observation.capacity_waits.get(before.stable)
+    forecast = forecast_room(
+        cluster.list_if_allowed,
+        history.spec(inputs.key, stable.text, before.accepted.controls),
+        [pod for pod in pods if at(pod, "metadata", "labels", REVISION_LABEL) != before.stable],
+        dict.fromkeys(before.partition or (), 1),
+        get_if_allowed=cluster.get_if_allowed,
+        pending_since=wait.since if wait is not None else "",
+    )
+    if not forecast.ahead:
+        return None
+    message = f"room for stable: {_describe_obstacle(forecast, _classify(forecast))}. {forecast.remedy}"
+    return Hold(HoldKind.ROOM, message, _name_pods(forecast), remedy=forecast.remedy)
 
 
 def _read_forecast(

@@ -38,6 +38,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, rounds
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold, takes_last_replicas
+from gitops_rollout.rollout.traffic.stepwise_return import find_room_hold
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 _POLLED_HOLDS = (HoldKind.STABLE_NEEDED, HoldKind.ENVIRONMENT, HoldKind.ROOM)
@@ -73,7 +74,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     # An active freeze, or the gap between two rollout windows.
     calendar_block = calendar.closure_at(inputs.now) if advancing else None
     fix = find_awaited_fix(inputs, builder, gate)
-    holds = [fix, unattended.decide_unattended(inputs, builder, gate).hold]
+    holds = [fix, unattended.decide_unattended(inputs, builder, gate).hold, find_room_hold(inputs, builder)]
     if gate is not None and is_advancing(gate):
         holds.append(postponement.find_retry_hold(inputs, builder))
     next_block_at = None

@@ -14,6 +14,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
@@ -23,6 +24,7 @@ from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.live_ordinals import first_candidates
 from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic.routing import component_splits
 
 _PACED_FORMAT = 5
 """The gate that an earlier release has opened stays as it is."""
@@ -48,15 +50,28 @@ def is_later_round(state: State, gate: Gate) -> bool:
     return state.published.goal is not None and gate.step == state.published.step
 
 
+def returns_in_rounds(kind: Kind, history: History, state: State) -> bool:
+    """Return whether draining the candidate for a newer revision would idle more replicas than a round."""
+    if not state.published.weight or state.held is not None or not _can_pace(kind, state):
+        return False
+    scopes = kind.ordinal_scopes(state.accepted.controls)
+    return any(
+        name in scopes and not scopes[name].in_percent and 0 < scopes[name].max_unavailable < split.candidate
+        for name, split in component_splits(kind, history, state).items()
+    )
+
+
 def count_next_stops(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
     """Count the replicas of stable that the controller will stop next, without a further commit."""
     state = builder.state
     if state.candidate in inputs.observation.capacity_waits:
         return {}  # it stops none until its pending pods are ready
     partition = state.partition or {}
+    positions = _find_reached(inputs, builder)
+    scopes = inputs.kind.ordinal_scopes(state.accepted.controls) if positions else {}
     stops = {}
-    for name, reached in _find_reached(inputs, builder).items():
-        scope = inputs.kind.ordinal_scopes(state.accepted.controls).get(name)
+    for name, reached in positions.items():
+        scope = scopes.get(name)
         if scope is not None and scope.max_unavailable and reached > partition[name]:
             stops[name] = min(reached - partition[name], scope.max_unavailable)
     return stops

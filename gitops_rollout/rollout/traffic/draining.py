@@ -82,7 +82,9 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     is_undersized = builder.rolling_back and routing.is_stable_undersized(inputs.kind, builder.history, state)
     # A single ready replica cannot both keep serving and return to stable.
     is_last = 1 in stable_capacity.count_ready_beside_pending(inputs, builder).values()
-    if is_undersized and (not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)):
+    if (is_undersized or state.is_superseded) and (
+        not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)
+    ):
         return _wait_for_replicas(inputs, builder, stable_capacity.restore_replicas(inputs, builder))
     if is_stable_unbound(state) or _was_stable_down(builder):
         return wait_for_stable_binding(inputs, stable_capacity._protect_replicas(inputs, builder))
@@ -305,6 +307,8 @@ def _follow_ready_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
     if not builder.rolling_back:
         return builder
+    if hold := stepwise_return.find_room_hold(inputs, builder):
+        builder = builder.note("WAITING_FOR_ROOM", f"no serving pod stops: it waits for {hold}")
     weight = stepwise_return.next_weight(inputs, builder)
     is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES
     is_last = not weight or not strategy_traits(inputs.kind).object_per_revision

@@ -64,10 +64,13 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     lowest = builder.state.lowest_partition or {}
     stopped = _with_partition(builder, lowest)
-    is_unseen = builder.policy.proof is not Proof.CLUSTER and not observation.answers
-    if is_unseen and all(lowest.values()) and _may_have_one_ready(inputs, stopped):
+    if _is_unseen(inputs, builder) and all(lowest.values()) and _may_have_one_ready(inputs, stopped):
         return builder  # that replica serves until the gate or the deadline moves its traffic
     return _revert_upper_half(inputs, stopped)
+
+
+def _is_unseen(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    return builder.policy.proof is not Proof.CLUSTER and not inputs.observation.answers
 
 
 def _has_replaced_pending(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -110,7 +113,7 @@ def _may_have_one_ready(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def awaits_unseen_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether all replicas are protected, and no cluster will show when the last one has loaded."""
-    if builder.policy.proof is Proof.CLUSTER or inputs.observation.answers or not builder.rolling_back:
+    if not _is_unseen(inputs, builder) or not builder.rolling_back:
         return False
     if not strategy_traits(inputs.kind).rolls_back_by_template:
         return False

@@ -6,17 +6,19 @@ room for more of stable. If both revisions share one object, its controller repl
 
 Both follow from the number of replicas that must keep serving, the "serving target". It is the desired count
 minus `capacity.maxUnavailable`. It is lower if the candidate fails, or if an abort gets no room otherwise.
+It is the full count if nothing has failed, and other pods would take the freed GPUs.
 """
 
 from dataclasses import replace
 from fractions import Fraction
 from math import floor
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import traffic_changed
-from gitops_rollout.rollout.state.facts import ACCEPTED, Answer
+from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
@@ -64,6 +66,7 @@ def _has_all_it_can_get(inputs: PlanInput, builder: PlanBuilder, ready: Threshol
     if (
         not strategy_traits(inputs.kind).rolls_back_by_template
         or state.stable in inputs.observation.unreachable
+        or find_room_hold(inputs, builder)
     ):
         return False
     kept = state.lowest_partition or {}
@@ -132,7 +135,18 @@ def _request_components(inputs: PlanInput, builder: PlanBuilder) -> frozenset[st
     return names & (sizing.routed_group(kind, state) or names)
 
 
-def _policy_targets(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
+def find_room_hold(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
+    """Return the hold under which a candidate that has not failed keeps its serving pods."""
+    state = builder.state
+    if not state.is_superseded or state.published.failing:
+        return None
+    is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES
+    if is_ready and strategy_traits(inputs.kind).object_per_revision:
+        return None
+    return inputs.desired.find_hold(HoldKind.ROOM)
+
+
+def _policy_targets(inputs: PlanInput, builder: PlanBuilder, *, may_lack: bool = True) -> dict[str, int]:
     """Return the replicas of each component that the policy wants serving."""
     budgets = no_surge.find_budgets(inputs.kind, builder.state)
     allowed = builder.policy.capacity.max_unavailable
@@ -142,14 +156,14 @@ def _policy_targets(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
     for name, count in counts.items():
         unavailable = budgets[name].unavailable if name in budgets else allowed.rounded_down(count)
         if count:
-            targets[name] = max(1, count - unavailable)
+            targets[name] = max(1, count - unavailable) if may_lack else count
     return targets
 
 
 def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds) -> dict[str, int]:
     """Return the replicas of each component, of both revisions together, that must keep serving."""
     state = builder.state
-    targets = _policy_targets(inputs, builder)
+    targets = _policy_targets(inputs, builder, may_lack=find_room_hold(inputs, builder) is None)
     can_serve = all(ready.get(name) for name in _request_components(inputs, builder) & targets.keys())
     if state.published.failing:
         lacks_room = state.stable in inputs.observation.capacity_waits

@@ -72,11 +72,13 @@ def forecast_room(  # noqa: PLR0913
     *,
     get_if_allowed: Callable[[str, str, str, str], Live] = lambda *_: None,
     leaves_gap: bool = False,
+    pending_since: str = "",
 ) -> RoomForecast:
     """Judge replacing some replicas of stable, counted with the keys of `kind.counts`, by the successor's.
 
     Without `get_if_allowed`, Cluster Autoscaler goes unnoticed. With `leaves_gap`, the successors are created
-    only after stable's pods have gone, so a rank in the scheduler's queue does not help them.
+    only after stable's pods have gone, so a rank in the scheduler's queue does not help them. `pending_since`
+    is the creation time of successors that are in that queue already.
     """
     kind = kind_named(successor.key.kind)
     if kind is None or not any(list_pod_sets(successor)):
@@ -84,7 +86,7 @@ def forecast_room(  # noqa: PLR0913
     running = [pod for pod in stable_pods if is_active(pod) and node_of(pod)]
     try:
         return _Round(
-            list_if_allowed, get_if_allowed, kind, successor, running, replaced, leaves_gap
+            list_if_allowed, get_if_allowed, kind, successor, running, replaced, leaves_gap, pending_since
         ).forecast()
     except _NotListed as error:
         return RoomForecast(unchecked=str(error))
@@ -101,6 +103,7 @@ class _Round:
     stable_pods: Sequence[Object]
     replaced: Thresholds
     leaves_gap: bool
+    pending_since: str
 
     def forecast(self) -> RoomForecast:
         if unknown := self._explain_unknown_nodes():
@@ -356,9 +359,12 @@ class _Round:
 
     def _is_behind(self, rival: Rival) -> bool:
         """Return whether the scheduler would serve the successors first. Otherwise the older pod wins."""
+        pod = rival.members[0]
+        is_newer = "" < self.pending_since < text(at(pod, "metadata", "creationTimestamp"))
+        if is_newer and rival.queue == self._queue and _priority_of(pod) <= self._priority[0]:
+            return True
         if self._scheduler == VOLCANO:  # it ranks by the PodGroup's priority, which Kthena never sets
             return False
-        pod = rival.members[0]
         shortage = classify(scheduler_message(pod))
         if shortage is Shortage.NO_MATCHING_NODE:
             return True

@@ -11,6 +11,7 @@ shows what is still unconfirmed, and merging it confirms that the update has end
 
 from dataclasses import replace
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
@@ -31,6 +32,7 @@ from gitops_rollout.rollout.state.model import Origin, State, Withdraw
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import needs_revision_labels
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import routing, stable_capacity
 
@@ -280,7 +282,8 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
         return builder.note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
-    if state.candidate and not strategy_of(inputs.kind).one_object:
+    has_own_object = state.candidate and not strategy_of(inputs.kind).one_object
+    if has_own_object or pacing.returns_in_rounds(inputs.kind, builder.history, state):
         message = (
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
@@ -320,9 +323,17 @@ def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revisi
 def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> str:
     """Explain why a new revision does not replace the candidate now, or return ""."""
     message = "the new revision starts when this rollout has ended"
+    remedy = "If the candidate is bad, abort it"
     if _is_stable_unavailable(inputs, builder, state):
-        return f"{message}, because stable cannot take the traffic back. If the candidate is bad, abort it"
-    return message if _has_to_wait(builder, state, wanted) else ""
+        return f"{message}, because stable cannot take the traffic back. {remedy}"
+    if _has_to_wait(builder, state, wanted):
+        return message
+    if not pacing.returns_in_rounds(inputs.kind, builder.history, state):
+        return ""
+    if inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is not Answer.YES:
+        return f"the new revision waits until the replicas of this round are ready. {remedy}"
+    hold = inputs.desired.find_hold(HoldKind.ROOM)
+    return f"the new revision waits for {hold}. {remedy}" if hold is not None else ""
 
 
 def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
