@@ -3,6 +3,7 @@
 import pytest
 
 from gitops_rollout.forge.results.wording import describe_obstacle
+from gitops_rollout.onboarding.export import plan_export
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
@@ -86,3 +87,13 @@ def test_open_default_gate_outlasts_a_refused_spec_but_not_an_unknown_policy(wor
         commit(world, {"chat.yaml": serving(image=f"engine:{NEW}", **mistake)})
         wait(world)
         assert len(world.gates()) == gates
+
+
+def test_an_export_leaves_out_the_empty_object_that_awaits_the_next_merge(world):
+    give_all_traffic(world)
+    state = wait(world).state
+    assert [*state.orphans] == ["chat"]
+    with world.open() as runner:
+        export = plan_export(runner)
+    exported = [each.name.name for each in export.objects if each.name.kind == "ModelServing"]
+    assert (export.obstacles, exported) == ([], [state.graph(state.stable).name])

@@ -10,6 +10,7 @@ import yaml
 
 from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
+from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.source import AFTER, THIRD
@@ -237,6 +238,58 @@ def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     fleet.run(hours=3)
     assert member.is_updated
     assert_loses_only(fleet, member, loads=2)
+
+
+def start_half_updated_in_place(replicas):
+    routed = yaml.safe_load(ROUTED)["spec"]
+    policy = {"proof": "Cluster", "gate": "Automatic", "steps": ["50%", "100%"], "soak": "1h"}
+    policy |= {name: routed[name] for name in ("gateway", "adopt")}
+    fleet = Fleet([build_source("chat", "serving", replicas, policy)], GpuPool(0))
+    (member,) = fleet.members
+    fleet.run(hours=6, until=lambda: member.world.snapshot.state.published.weight == 50)
+    member.world.source_state = member.world.source.state(THIRD)
+    member.wake()
+    return fleet, member
+
+
+@pytest.mark.parametrize("replicas", [6, 4, 8])
+@pytest.mark.sampled(1)
+def test_a_newer_commit_in_place_takes_one_replica_at_a_time(replicas):
+    fleet, member = start_half_updated_in_place(replicas)
+    fleet.run(hours=16)
+    assert (fleet.violations, member.is_updated) == ([], True)
+    assert member.world.meter.lowest * replicas == replicas - 1
+
+
+@pytest.mark.parametrize("hours", [0, 0.3])
+def test_a_newer_commit_in_place_frees_no_gpu_for_an_outsider(hours):
+    fleet, member = start_half_updated_in_place(6)
+    if hours:
+        fleet.run(hours=hours)
+    fleet.pool.queue_foreign_pod(fleet.now, 24 * HOUR)
+    fleet.run(hours=2)
+    assert (fleet.violations, member.world.meter.capacity) == ([], 1)
+    fleet.pool.free += 1
+    fleet.run(hours=16)
+    assert (fleet.violations, member.is_updated) == ([], True)
+
+
+@pytest.mark.parametrize("hours", [1, 0.3])
+@pytest.mark.parametrize("replicas", [4, 8, 2, None], ids=["fewer", "more", "two", "abort"])
+@pytest.mark.sampled(1)
+def test_a_return_in_place_ends_despite_scaling_or_an_abort(replicas, hours):
+    fleet, member = start_half_updated_in_place(6)
+    world = member.world
+    fleet.run(hours=hours)
+    former = world.snapshot.state.candidate
+    if replicas is None:
+        assert member.simulation.actors._ordered(Command.ABORT)
+    else:
+        fleet.pool.free += 2
+        world.source_state = world.source.state(THIRD, replicas)
+    member.wake()
+    fleet.run(hours=20)
+    assert (fleet.violations, world.snapshot.count(former).existing, member.has_ended) == ([], 0, True)
 
 
 def test_stables_last_replica_serves_again_if_a_pending_pod_holds_its_stop_under_manual_proof():

@@ -1,17 +1,21 @@
 """Restore the stable revision's capacity during an abort, and judge whether it can take the traffic back.
 
 Late in a rollout, stable has too few replicas for all requests. If both revisions share one workload object,
-about half of the replicas first return to stable, while the others keep serving as the candidate. If each
-revision has its own object, `draining` scales up stable's, and only the checks of this module apply.
+about half of the replicas first return to stable, while the others keep serving as the candidate. If nothing
+has failed, all but one return, in rounds. If each revision has its own object, `draining` scales up stable's,
+and only the checks of this module apply.
 """
 
+from dataclasses import replace
+
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -29,6 +33,8 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _with_partition(
             builder, {name: split.in_place_rollback_partition for name, split in splits.items()}
         )
+    if builder.state.is_superseded:
+        return _begin_round(inputs, _protect_replicas(inputs, builder))
     if min(count_ready_beside_pending(inputs, builder).values(), default=0) > 1:
         # Kthena replaces the pending replica first, which costs nothing. `continue_restoring` then protects
         # the ready ones.
@@ -54,19 +60,40 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     observation = inputs.observation
     if not strategy_traits(inputs.kind).rolls_back_by_template:
         return builder
+    if builder.state.is_superseded:
+        return _begin_round(inputs, builder)
     if _has_replaced_pending(inputs, builder):
         return _protect_replicas(inputs, builder)
-    if observation.is_replacing:
-        return builder
     splits = routing.component_splits(inputs.kind, builder.history, builder.state)
     has_enough = observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.YES
-    if has_enough or any(split.candidate for split in splits.values()):
+    if observation.is_replacing or has_enough or any(split.candidate for split in splits.values()):
         return builder
     lowest = builder.state.lowest_partition or {}
     stopped = _with_partition(builder, lowest)
     if _is_unseen(inputs, builder) and all(lowest.values()) and _may_have_one_ready(inputs, stopped):
         return builder  # that replica serves until the gate or the deadline moves its traffic
     return _revert_upper_half(inputs, stopped)
+
+
+def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Return the next `maxUnavailable` replicas to stable, once those of the last round are ready."""
+    state = builder.state
+    observation = inputs.observation
+    if observation.unapplied or inputs.desired.find_hold(HoldKind.ROOM):
+        return builder
+    ready = ready_units(inputs.kind, state.accepted.controls, observation, state.stable)
+    scopes = inputs.kind.ordinal_scopes(state.accepted.controls)
+    partition = {}
+    for name, split in routing.component_splits(inputs.kind, builder.history, state).items():
+        kept = (state.lowest_partition or {}).get(name, 0)
+        # With stable's template published, `split.candidate` counts the replicas that have returned.
+        if split.stable > kept + 1 and ready.get(name, 0) >= kept + split.candidate:
+            size = scopes[name].max_unavailable if name in scopes else 1
+            partition[name] = max(kept + 1, split.stable - max(1, size))
+    if not partition:
+        return builder
+    since = replace(state.since, drain=format_timestamp(inputs.now))  # each round has the time for a load
+    return _with_partition(builder, partition).with_state(since=since)
 
 
 def _is_unseen(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -66,7 +66,7 @@ def _has_all_it_can_get(inputs: PlanInput, builder: PlanBuilder, ready: Threshol
     if (
         not strategy_traits(inputs.kind).rolls_back_by_template
         or state.stable in inputs.observation.unreachable
-        or find_room_hold(inputs, builder)
+        or state.is_superseded
     ):
         return False
     kept = state.lowest_partition or {}

@@ -64,8 +64,10 @@ def _split_at_partition(
     for name, desired in components.items():
         held_back = ceil(partition * desired.replicas / 100) if in_percent else partition
         stable[name] = min(desired.replicas, max(desired.protected, held_back))
-        # An abort that has stopped a step protects all replicas, but needs only half of them on stable.
-        if is_restoring_stable(state) and stable[name] == desired.replicas:
+        if state.is_superseded and desired.replicas > 1:
+            stable[name] = desired.replicas - 1  # the rounds of the return leave the candidate one replica
+        elif is_restoring_stable(state) and stable[name] == desired.replicas:
+            # An abort that has stopped a step protects all replicas, but needs only half of them on stable.
             stable[name] = ceil(desired.replicas / 2)
     candidate = {name: count - stable[name] for name, count in total.items()}
     return {state.stable: stable, state.candidate: candidate}
