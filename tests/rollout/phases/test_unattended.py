@@ -30,6 +30,13 @@ DOUBTS = {
 NOW = Command(CommandKind.ROLLBACK, immediate=True)
 
 
+def running(stage):
+    """Return the sizes without the empty object that `cleanup: Deadline` keeps until the next merge."""
+    return {
+        image: sizes for image, sizes in stage.sizes.items() if any(sizes.values()) or not stage.state.orphans
+    }
+
+
 def started(mode):
     """Return a rollout that needs no more merges."""
     if mode == "Deadline":
@@ -81,14 +88,14 @@ def test_every_transition_waits_for_accepted_inputs_and_then_continues(mode, dou
         wait(override(stage, **DOUBTS[doubt]))
         assert (position(stage), stage.last.plan.hold.kind, stage.gate) == (before, doubt, None)
         assert tick(override(stage))
-    assert stage.sizes == {NEW: SIZES}
+    assert running(stage) == {NEW: SIZES}
 
 
 @pytest.mark.parametrize("doubt", DOUBTS)
 @pytest.mark.parametrize("mode", ["Once", "Deadline"])
 def test_abort_ends_without_accepted_inputs(mode, doubt):
     stage = override(started(mode), **DOUBTS[doubt]).run_command(Command.ABORT)
-    assert (wait(stage).sizes, stage.state.candidate) == ({OLD: SIZES}, None)
+    assert (running(wait(stage)), stage.state.candidate) == ({OLD: SIZES}, None)
 
 
 @pytest.mark.parametrize("doubt", DOUBTS)
@@ -138,7 +145,7 @@ def test_deadline_of_a_rollback_stops_no_pod(capacity):
 
 def test_merged_traffic_lets_a_rollback_clean_up():
     stage = wait(started("Deadline")).run_command(NOW).through("all-traffic")
-    assert wait(stage).sizes == {OLD: SIZES}
+    assert running(wait(stage)) == {OLD: SIZES}
 
 
 @pytest.mark.parametrize("mode", ["Once", "Deadline"])
@@ -149,7 +156,7 @@ def test_newer_revision_follows_a_rollout_that_has_released_stable(mode):
     stage.source(graph(THIRD))
     while tick(stage):
         assert stage.sizes[NEW] == SIZES
-    assert (stage.sizes, stage.gate.revision) == ({NEW: SIZES}, stage.revision_of(THIRD))
+    assert (running(stage), stage.gate.revision) == ({NEW: SIZES}, stage.revision_of(THIRD))
 
 
 def superseded():
@@ -170,7 +177,7 @@ def superseded():
     ids=["merge", "abort", "rollback", "revert"],
 )
 def test_only_a_person_returns_traffic_to_an_unobserved_stable(hurry):
-    assert wait(hurry(superseded())).sizes == {OLD: SIZES}
+    assert running(wait(hurry(superseded()))) == {OLD: SIZES}
 
 
 def test_newer_revision_waits_while_stable_loads():
@@ -216,4 +223,4 @@ def test_pods_that_still_get_requests_outlast_the_deadline(mode, leaving, ending
     assert (stage.gate.step, "DRAIN_BYPASSED" in stage.codes) == ("drained", True)
     if ending == "merge":
         assert stage.merge().sizes[leaving]["Decode"] == 0
-    assert leaving not in wait(override(stage)).sizes
+    assert leaving not in running(wait(override(stage)))
