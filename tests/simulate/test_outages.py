@@ -435,6 +435,8 @@ FOUND_FAULTS = {
     "a return for a newer commit stopped a serving pod, whose GPU went to an older pending pod": 500768,
     "cleanup: Deadline left an object behind when the sync skipped the removal of its protection": 500826,
     "a newer commit in place drained all updated replicas at once": 500978,
+    "an abort after a downtime never asked for stable's pods under managed routers": 600412,
+    "a freeze kept the replicas of a candidate idle that was replaced and then offered again": 600573,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 

@@ -84,7 +84,10 @@ def finishes_round(kind: Kind, state: State, gate: Gate | None) -> bool:
         return gate.partition is not None or gate.step in (gates.DRAINED, gates.PROMOTE)
     if gate.weight is not None:
         return weight < carried_share(kind, state) and _has_begun(kind, state, gate.base_step)
-    return gate.partition is not None and _has_unused_room(kind, state) and _has_begun(kind, state, gate.step)
+    # A candidate that was replaced and then offered again needs a new approval for the replicas that it has.
+    only_approves = state.published.step is None and state.has_route and gate.partition == state.partition
+    fills_room = _has_unused_room(kind, state) and _has_begun(kind, state, gate.step)
+    return gate.partition is not None and (only_approves or fills_room)
 
 
 def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str]) -> bool:

@@ -255,6 +255,7 @@ def _grows_in_rounds(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     if (
         state.autoscaling
+        or state.stops_stable_first
         or builder.policy.proof is not Proof.CLUSTER
         or not routing.is_restoring_stable(state)
     ):
