@@ -67,11 +67,14 @@ class PassThroughObject:
         """Return its file name, `KIND[.GROUP]-NAME.yaml`, such as `configmap-notes.yaml`."""
         kind = f"{self.kind}.{self.group}" if self.group else self.kind
         stem = f"{kind.lower()}-{self.name}"
-        # File systems reject long names and some characters, or ignore case, which would break a checkout.
-        portable = re.sub(r"[^-.:a-z0-9]", "_", stem.lower())[:_MAX_STEM_LENGTH]
-        if portable != stem:
-            stem = f"{portable}-{hashlib.sha256(stem.encode()).hexdigest()[:10]}"
-        return f"{stem}.yaml"
+        return f"{_make_portable(stem)}.yaml"
+
+
+@lru_cache(4_000)
+def _make_portable(stem: str) -> str:
+    """File systems reject long names and some characters, or ignore case, which would break a checkout."""
+    portable = re.sub(r"[^-.:a-z0-9]", "_", stem.lower())[:_MAX_STEM_LENGTH]
+    return stem if portable == stem else f"{portable}-{hashlib.sha256(stem.encode()).hexdigest()[:10]}"
 
 
 @dataclass(frozen=True, slots=True)

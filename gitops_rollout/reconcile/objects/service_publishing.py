@@ -5,7 +5,7 @@ selector, and so need not read its state.
 """
 
 import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 
@@ -22,10 +22,14 @@ from gitops_rollout.reconcile.objects.kept_fields import KeptFields, with_kept_f
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, without_followed_selector
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.rollout.state.kept_fields import KeptField
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.traffic.selected_revisions import published_selectors
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey
+
+_Followed = tuple[WorkloadKey, Object]
+"""The workload that a Service follows, and the selector that it gets."""
 
 
 @dataclass(frozen=True)
@@ -121,7 +125,7 @@ class ServiceRewriter:
         return {**stored, **self.planned}
 
     @cached_property
-    def _selectors(self) -> Mapping[tuple[str, str], tuple[WorkloadKey, Object]]:
+    def _selectors(self) -> Mapping[tuple[str, str], _Followed]:
         """The workload and the selector of each followed Service, by its namespace and name."""
         return {
             (key.namespace, name): (key, {**selector})
@@ -141,26 +145,25 @@ class ServiceRewriter:
         if (written.namespace, written.name) not in self._selectors and FOLLOWS.encode() not in published:
             return self._kept.rewrite(written)
         service = parse_object(written.raw)
-        rewritten = self._rewrite(written.namespace, service, parse_object(published))
-        return written if rewritten == service else replace(written, raw=_emit_service(json.dumps(rewritten)))
+        fields, followed = self._find_changes(written.namespace, service, parse_object(published))
+        if followed is not None and not fields:
+            key, selector = followed
+            return _follow_selector(written, key, json.dumps(selector))
+        return _with_changes(written, fields, followed)
 
     def _rewrite(self, namespace: str, written: Object, published: Object) -> Object:
-        if is_encrypted(written):
-            return written
-        name = text(at(written, "metadata", "name"))
-        is_edited = bool(published) and without_followed_selector(published).get("spec") != written.get(
-            "spec"
-        )
-        fields = self._kept.find(ObjectKey(namespace, "", "Service", name), is_edited=is_edited)
-        rewritten = with_kept_fields(written, fields)
-        if followed := self._selectors.get((namespace, name)) or self._read_unchanged(namespace, published):
-            key, selector = followed
-            rewritten = with_at(rewritten, ("spec", "selector"), selector)
-            if selector != at(written, "spec", "selector"):
-                rewritten = with_annotations(rewritten, {FOLLOWS: f"{key.kind}/{key.name}"})
-        return written if rewritten == written else with_source_spec(rewritten, written)
+        return _apply_changes(written, *self._find_changes(namespace, written, published))
 
-    def _read_unchanged(self, namespace: str, published: Object) -> tuple[WorkloadKey, Object] | None:
+    def _find_changes(
+        self, namespace: str, written: Object, published: Object
+    ) -> tuple[list[KeptField], _Followed | None]:
+        name = text(at(written, "metadata", "name"))
+        before = without_followed_selector(published).get("spec")
+        is_edited = bool(published) and before != written.get("spec")
+        fields = self._kept.find(ObjectKey(namespace, "", "Service", name), is_edited=is_edited)
+        return fields, self._selectors.get((namespace, name)) or self._read_unchanged(namespace, published)
+
+    def _read_unchanged(self, namespace: str, published: Object) -> _Followed | None:
         """Return the published selector, if its workload still exists and this pass lacks its state."""
         kind, _, name = text(at(published, "metadata", "annotations", FOLLOWS)).partition("/")
         key = WorkloadKey(namespace, kind, name)
@@ -170,7 +173,27 @@ class ServiceRewriter:
         return key, mapping(at(published, "spec", "selector"))
 
 
+def _apply_changes(written: Object, fields: Iterable[KeptField], followed: _Followed | None) -> Object:
+    if is_encrypted(written):
+        return written
+    rewritten = with_kept_fields(written, fields)
+    if followed is not None:
+        key, selector = followed
+        rewritten = with_at(rewritten, ("spec", "selector"), selector)
+        if selector != at(written, "spec", "selector"):
+            rewritten = with_annotations(rewritten, {FOLLOWS: f"{key.kind}/{key.name}"})
+    return written if rewritten == written else with_source_spec(rewritten, written)
+
+
+def _with_changes(
+    written: PassThroughObject, fields: Iterable[KeptField], followed: _Followed | None
+) -> PassThroughObject:
+    service = parse_object(written.raw)
+    rewritten = _apply_changes(service, fields, followed)
+    return written if rewritten == service else replace(written, raw=emit(rewritten).encode())
+
+
 @lru_cache(2_000)
-def _emit_service(as_json: str) -> bytes:
-    """Write a Service as YAML. While its rollout waits, every pass writes the same one."""
-    return emit(json.loads(as_json)).encode()
+def _follow_selector(written: PassThroughObject, key: WorkloadKey, selector_json: str) -> PassThroughObject:
+    """Rewrite only a Service's selector. While its rollout waits, every pass writes the same one."""
+    return _with_changes(written, (), (key, json.loads(selector_json)))
