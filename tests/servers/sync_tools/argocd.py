@@ -211,7 +211,7 @@ class StandIn:
         """A server-side diff fails if an update would be refused. Then nothing of the folder is synced."""
         if "ServerSideDiff=true" in annotations_of(application).get(_COMPARE_OPTIONS, ""):
             for target in targets:
-                if (live := self._objects.get(target)) and not _contains(live, target):
+                if (live := self._objects.get(target)) and not _is_applied(live, target):
                     answer = self._objects.apply(target, _MANAGER, dry=True)
                     if answer.status not in (200, 201):
                         raise SyncError(f"failed to calculate diff: {answer.message}")
@@ -236,8 +236,13 @@ class StandIn:
         return [live for live in self._tracked(application) if identity(live) not in wanted]
 
     def _compare(self, application: Any, commit: str, targets: list[Any]) -> Any:
+        # A client-side diff ignores the fields that another Application has left behind.
+        is_server_side = "ServerSideApply=true" in application["spec"].get("syncPolicy", {}).get(
+            "syncOptions", ()
+        )
+        matches = _is_applied if is_server_side else _contains
         resources = [
-            _resource(target, "Synced" if _contains(self._objects.get(target), target) else "OutOfSync")
+            _resource(target, "Synced" if matches(self._objects.get(target), target) else "OutOfSync")
             for target in targets
         ]
         resources += [
@@ -344,17 +349,21 @@ def _resource(value: Any, status: str) -> Any:
     }
 
 
+def _is_applied(live: Any, target: Any) -> bool:
+    """Check that the live object has every field of the target, and no protection that the target dropped."""
+    options = "argocd.argoproj.io/sync-options"
+    return _contains(live, target) and annotations_of(live).get(options) == annotations_of(target).get(
+        options
+    )
+
+
 def _contains(live: Any, target: Any) -> bool:
-    """Check that the live value has every field of the target, and no protection that the target dropped."""
     if isinstance(target, dict) and isinstance(live, dict):
         # The server-side diff applies a Service's selector as one value, so it notices a removed label.
         is_service = target.get("kind") == "Service" and "spec" in target
         if is_service and live["spec"].get("selector") != target["spec"].get("selector"):
             return False
-        options = "argocd.argoproj.io/sync-options"
-        return live.get(options) == target.get(options) and all(
-            _contains(live.get(key), part) for key, part in target.items()
-        )
+        return all(_contains(live.get(key), part) for key, part in target.items())
     if isinstance(target, list) and isinstance(live, list):
         return len(live) == len(target) and all(map(_contains, live, target))
     return bool(live == target)
