@@ -437,6 +437,7 @@ FOUND_FAULTS = {
     "a newer commit in place drained all updated replicas at once": 500978,
     "an abort after a downtime never asked for stable's pods under managed routers": 600412,
     "a freeze kept the replicas of a candidate idle that was replaced and then offered again": 600573,
+    "cleanup: Deadline let an adopted Deployment's pool select the pods of an abandoned candidate": 600798,
 }
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 

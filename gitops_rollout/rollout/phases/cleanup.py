@@ -11,8 +11,8 @@ from gitops_rollout.rollout.phases.output_branch.orphans import keep_until_next_
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import LIVE, Answer, FactType
-from gitops_rollout.rollout.state.gate import DRAINED, Gate, is_cleanup
+from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
+from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, Gate, is_cleanup
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.strategies.graphs import shared_deletion_label
 from gitops_rollout.rollout.traffic import pool_lifecycle
@@ -91,9 +91,13 @@ def _describe_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> s
         return "another file occupies the place of the route"
     if builder.state.since.drain is not None:  # `draining` ends this wait, and has declined to
         return "the cluster has not applied the route, or did so only recently"
+    state = builder.state
     observation = inputs.observation
-    required = required_facts(builder.state, gate)
+    required = required_facts(state, gate)
     awaited = [fact for fact in required if observation.answer_to(fact) is Answer.NO]
+    if gate.step == COMPLETE and builder.rolling_back and any(graph.podSelector for graph in state.graphs):
+        # An adopted stable gets its own selector back, which also matches the candidate's pods.
+        awaited = awaited or [*observation.missing((Fact(FactType.GONE, state.candidate or ""),))]
     if gate.step == DRAINED:
         measured = tuple(fact for fact in observation.findings if fact.type is FactType.PASSED)
         awaited += observation.missing(measured)
