@@ -5,8 +5,12 @@ import re
 import pytest
 import yaml
 
+from gitops_rollout.simulate.faults import Faults
+from gitops_rollout.simulate.run import prepare_simulation
+from gitops_rollout.simulate.source import AFTER, BEFORE
 from tests.cli.shell import run
 from tests.reconcile.support.services import rollout
+from tests.simulate.support.runs import SCENARIOS
 from tests.source.capacity_specs import KINDS, workload
 
 
@@ -31,3 +35,14 @@ def test_only_the_new_revision_loads_after_one_merge(tmp_path, kind, is_parallel
     assert result.code == 0, result.out + result.err
     assert f"Model loads: {replicas}." in result.out
     assert result.out.count("opens gate") == bool(replicas)
+
+
+def test_roles_that_woke_as_a_new_revision_can_get_more_groups():
+    simulation = prepare_simulation(SCENARIOS["roles-main"], Faults())
+    world = simulation.world
+    list(simulation.begin())
+    pods_per_group = len(world.pods) // 3
+    for name, groups in ((BEFORE, 0), (AFTER, 1), (AFTER, 2)):
+        world.source_state = world.source.state(name, groups)
+        list(simulation._calm())
+    assert (world.violations, len(world.pods)) == ([], 2 * pods_per_group)

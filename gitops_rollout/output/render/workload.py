@@ -20,7 +20,7 @@ from functools import partial
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.worker_counts import stopped_workers
@@ -278,7 +278,7 @@ def _render_object(context: RenderContext, state: State, history: History, graph
         if state.is_parked:
             # Protect all replicas with a partition, so that a controller upgrade cannot restart them.
             controls = kind.parked(controls)
-        partition = state.partition if state.candidate is not None else None
+        partition = _partition_to_render(kind, state)
         controls = apply_to_controls(kind, text, kind.without_counts(controls, graph.released), planned)
         injection = graphs.pod_injection(revision, graph)
         return kind.render(graphs.published_text(text, graph), controls, injection, partition)
@@ -291,6 +291,15 @@ def _render_object(context: RenderContext, state: State, history: History, graph
     if graph.revision == state.stable and state.accepted.parsed_policy.parking and not state.unparked:
         controls = kind.parked(controls)
     return graphs.render_graph(kind, context.key.namespace, revision, controls, graph)
+
+
+def _partition_to_render(kind: Kind, state: State) -> Thresholds | None:
+    partition = state.partition
+    if state.candidate is None or partition is None:
+        return None
+    # Kthena records the roles' partitions when it creates a group, and may create no more once they differ.
+    is_by_role = strategy_traits(kind).rolls_back_by_template and WHOLE not in partition
+    return None if state.is_waking and is_by_role and not any(partition.values()) else partition
 
 
 def _revision_to_render(kind: Kind, state: State) -> str:
