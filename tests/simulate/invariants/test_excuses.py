@@ -57,8 +57,10 @@ def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
             )  # the faults last half an hour, and must meet all rounds
         else:
             simulation = prepare_simulation(SCENARIOS[scenario], Faults.parse("some"), seed)
-        simulation.world.coverage = coverage
-        list(simulation.snapshots())
+        for snapshot in simulation.snapshots():
+            # After a scale to zero, there is nothing to judge until a pod is ready again.
+            is_empty = snapshot.ledger.scaled_to_zero and not any(pod.ready for pod in snapshot.pods)
+            simulation.world.coverage = Coverage() if is_empty else coverage
         assert simulation.world.violations == [], seed
     # A downtime excuses the checks of each request on purpose. The outcome's invariant judges its length.
     names = ["capacity-is-kept", *(() if scenario == "downtime" else SERVING)]
