@@ -22,6 +22,8 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import no_surge
 
+_LAST_FORMAT_THAT_SHRANK_EARLY = 3
+
 
 def parallel_bounds(kind: Kind, history: History, state: State, revision: str | None) -> ReplicaBounds:
     """Compute the replica bounds of a rollout to `revision`.
@@ -94,6 +96,8 @@ def may_use_unavailable(state: State, partition: Thresholds, target: Thresholds)
 
     The next step may wait for a merge or a window, so under `maxSurge` only the rounds of this one do.
     """
+    if state.format <= _LAST_FORMAT_THAT_SHRANK_EARLY:
+        return True  # the gate that such a release has opened stays valid
     return state.accepted.parsed_policy.capacity.max_surge is None or is_lower(target, partition)
 
 
