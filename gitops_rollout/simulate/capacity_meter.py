@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from fractions import Fraction
+from math import ceil
 
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.simulate.controllers.protocol import DeathCause
@@ -38,9 +39,9 @@ class CapacityMeter:
     """The part of `excused` since the capacity was last whole, or a pod loaded or stopped."""
 
     def after_step(
-        self, before: WorldSnapshot, after: WorldSnapshot, *, is_parked: bool = False
+        self, before: WorldSnapshot, after: WorldSnapshot, *, wanted: Fraction = Fraction(1)
     ) -> "CapacityMeter":
-        """`is_parked` says that the source asks for no replica. Those that still drain are not missing."""
+        """`wanted` is below 1 while a scale-down waits for a drain. Those replicas are not missing."""
         meter = self
         if self.capacity < 1 and after.actor != "clock":
             elapsed = max(after.now - before.now, timedelta())
@@ -50,7 +51,7 @@ class CapacityMeter:
                 meter = replace(self, outage=self.outage + elapsed)
         serving = _count_serving(after)
         sizes = {
-            name: 0 if is_parked else min(desired, max(self.sizes.get(name, 0), serving[name]))
+            name: min(ceil(desired * wanted), max(self.sizes.get(name, 0), serving[name]))
             for name, desired in _desired_replicas(after).items()
         }
         shares = [Fraction(serving[name], size) for name, size in sizes.items() if size]

@@ -241,7 +241,7 @@ class World:
             self._count_loads(before)
             self.pod_statuses = update_statuses(self.pod_statuses, self.snapshot.pods, self.now, pending)
             self.pods_down = self.pods_down.intersection(self.pod_statuses)
-        self.meter = self.meter.after_step(before, self.snapshot, is_parked=self._is_parked())
+        self.meter = self.meter.after_step(before, self.snapshot, wanted=self._find_wanted_share())
         if self.has_scalers:
             self.judge(
                 COUNT_IS_KEPT,
@@ -275,13 +275,20 @@ class World:
         loads = len(started & with_gpus if with_gpus else started)
         self.meter = replace(self.meter, model_loads=self.meter.model_loads + loads)
 
-    def _is_parked(self) -> bool:
-        """Return whether the source asks for zero replicas, and no autoscaler overrules it."""
+    def _find_wanted_share(self) -> Fraction:
+        """Return the share of the published groups that the source keeps, unless they are autoscaled."""
         source = self.source_state
-        if source.replicas != 0 or source.mistake or self.has_scalers:
-            return False
-        policy = source.desired.policy
-        return policy is None or policy.replicas_from is not ReplicasFrom.CLUSTER
+        state = self.snapshot.state
+        spec, policy = source.desired.spec, source.desired.policy
+        is_autoscaled = self.has_scalers or (policy and policy.replicas_from is ReplicasFrom.CLUSTER)
+        if source.mistake or is_autoscaled or spec is None or state is None:
+            return Fraction(1)
+        if source.replicas == 0:
+            return Fraction()
+        wanted, published = (each.get("replicas") for each in (spec.controls, state.accepted.controls))
+        if isinstance(wanted, int) and isinstance(published, int) and wanted < published:
+            return Fraction(wanted, published)
+        return Fraction(1)
 
     def judge(self, invariant: Invariant, violation: str = "", excuses: tuple[Excuse, ...] = ()) -> None:
         """Count a check of an invariant of a whole pass or run, and record its violation, if any."""
