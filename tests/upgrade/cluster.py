@@ -95,13 +95,18 @@ def replay(stage, monkeypatch):
     """Bring the cluster to the restored output by applying its commits in order."""
     planned = SCENARIOS[stage.namespace].planned_workers
     output = stage.team.output
+    (path,) = (path for path in gitrepo.paths(output) if path.endswith("/rollout.yaml"))
     for commit in gitrepo.git(output, "rev-list", "--first-parent", "--reverse", "main").split():
         gitrepo.point(output, "main", commit)
-        converge(stage)
-        if planned and (scalers := Scalers(stage.server, stage.namespace)).components():
-            scalers.plan("chat", "Worker", planned)
+        # As in the recording, the planner scales after the hand-over and before the first offer.
+        if (
+            planned
+            and path in gitrepo.paths(output)
+            and yaml.safe_load(gitrepo.read(output, "main", path))["state"]["offered"]
+        ):
+            Scalers(stage.server, stage.namespace).plan("chat", "Worker", planned)
             planned = 0
-    (path,) = (path for path in gitrepo.paths(output) if path.endswith("/rollout.yaml"))
+        converge(stage)
     record = yaml.safe_load(gitrepo.read(output, "main", path))
     workload = record["state"]["workload"]
     # The API server assigns UIDs and write times itself. With another UID than recorded the object counts as
