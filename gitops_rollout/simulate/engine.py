@@ -95,6 +95,7 @@ STEP_DURATION = timedelta(seconds=5)
 """The simulated time that one step takes."""
 _MAX_LOAD_MINUTES = 120
 _MAX_STEPS = 4000  # limit on the steps of one round-robin phase
+_STALLED_WAITS = 500  # idle waits after which no later window will move an unfinished rollout
 _IDLE_POLLS = 20  # idle polls after which the interval grows to this fraction of the time bound
 
 
@@ -268,7 +269,7 @@ class Simulation:
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
         times = self.list_due_times()
-        if not unfinished and self._idle_polls >= _IDLE_POLLS:
+        if not polls and self._idle_polls >= (_STALLED_WAITS if unfinished else _IDLE_POLLS):
             # A rollout window opens and closes for ever, and the service may wake for that.
             times = [time for time in times if time != service.wake_at]
         if polls:

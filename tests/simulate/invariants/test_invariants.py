@@ -194,3 +194,9 @@ def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal()
         finish(world, merges=False)
     assert world.violations == []
     assert world.snapshot.count(world.snapshot.state.stable).existing >= 3
+
+
+@pytest.mark.slow
+def test_a_run_ends_although_windows_keep_waking_a_stalled_rollout():
+    """A force-push has left a protected route in the cluster, which only a person can delete."""
+    assert run_findings("in-place-told", "all", 4) == []
