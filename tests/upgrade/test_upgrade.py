@@ -169,9 +169,12 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
         assert len(stage.merged) == bool(snapshot.merged)
     if snapshot.scenario == "cluster-postponed" and phase == "update":  # its approval outlasts the wait
         assert len(stage.merged) == bool(snapshot.merged)
+    final = comparable_specs(snapshot, stage)
     if snapshot.scenario == "plain-init" and phase == "update":  # deadlines still clean up
         assert not {"drained", "complete"} & set(stage.merged)
-    final = comparable_specs(snapshot, stage)
+        if workload.state.orphans:  # the stopped object stays until the next merge
+            (path,) = (path for path in final if path.endswith("/modelserving.yaml"))
+            assert final.pop(path)["replicas"] == 0
     recorded = {str(other): other for other in SNAPSHOTS}
     if end := recorded.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest"):
         assert final == expected_specs(snapshot, stage, end.output["main"])
