@@ -179,5 +179,5 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
     if end := recorded.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest"):
         assert final == expected_specs(snapshot, stage, end.output["main"])
     else:  # the recording ends at the first drain
-        running = pod_templates(published_specs(stage, snapshot.output["main"]))
+        running = pod_templates(published_specs(stage, snapshot.merged or snapshot.output["main"]))
         assert pod_templates(final) == {template for template in running if ".98" in template}

@@ -67,3 +67,18 @@ def test_stable_stays_during_a_freeze_or_while_one_could_be_missed():
     del stage.plan_input
     stage.wanted, stage.presence = None, Presence.UNSEEN
     assert stable_runs(wait(stage))
+
+
+def test_an_object_that_still_has_a_pod_is_removed_with_a_warning():
+    def with_picker(image):
+        value = graph(image)
+        picker = {**value["spec"]["components"][0], "name": "Epp", "type": "epp", "replicas": 1}
+        value["spec"]["components"].append(
+            picker | {"eppConfig": {"configMapRef": {"name": "epp", "key": "config"}}}
+        )
+        return value
+
+    stage = GraphStage(with_picker(OLD), policy(step("100%", name="all"), cleanup=Cleanup.DEADLINE))
+    wait(stage.settle().through("attach").source(with_picker(NEW)).settle().through("all", "all-traffic"))
+    assert (stage.state.candidate, stage.state.orphans) == (None, {})
+    assert "CLEANUP_UNCONFIRMED" in stage.all_codes

@@ -73,9 +73,16 @@ def keep_until_next_gate(
         manifest = read_object(raw) if path.rpartition("/")[0] == "capacity" else {}
         name = text(at(manifest, "metadata", "name"))
         is_named = manifest.get("kind") == inputs.key.kind and name in names
-        if is_named and strategy_of(inputs.kind).emptied(inputs.kind, manifest) == manifest:
+        if is_named and _is_empty(inputs, manifest):
             orphans[name] = _strip_annotations(manifest)
     return builder.with_state(orphans=orphans)
+
+
+def _is_empty(inputs: PublishedPlanInput, manifest: Object) -> bool:
+    """A scaler may own a count, and Dynamo's endpoint picker cannot be scaled to zero at all."""
+    desired = inputs.kind.observed.desired_replicas(manifest, {})
+    has_replicas = any(component.replicas for component in desired.values())
+    return not has_replicas and strategy_of(inputs.kind).emptied(inputs.kind, manifest) == manifest
 
 
 def _retire_restored_pools(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
