@@ -10,6 +10,7 @@ import time
 
 import pytest
 import requests
+import yaml
 
 from tests import gitrepo
 from tests.manual.guide import missing_lines, read_blocks
@@ -72,8 +73,9 @@ def test_the_check_of_the_simulated_scene_passes_a_version_within_its_limit():
 
 def test_output_branch_ends_on_the_good_revision(demo):
     output = demo[0] / "output.git"
-    (path,) = (path for path in gitrepo.paths(output) if "/chat/capacity/modelserving" in path)
-    workload = gitrepo.read(output, "main", path)
+    paths = (path for path in gitrepo.paths(output) if "/chat/capacity/modelserving" in path)
+    manifests = (gitrepo.read(output, "main", path) for path in paths)
+    (workload,) = (manifest for manifest in manifests if yaml.safe_load(manifest)["spec"]["replicas"])
     route = gitrepo.read(output, "main", "rollouts/serving/chat/traffic/httproute.yaml")
     assert ("vllm:0.10.2" in workload, "replicas: 4" in workload, route.count("weight:")) == (True, True, 1)
     assert len([path for path in gitrepo.paths(output) if "/chat/capacity/revisions/" in path]) == 3
