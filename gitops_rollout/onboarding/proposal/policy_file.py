@@ -61,7 +61,7 @@ def _spec_lines(canary: Canary) -> Iterator[str]:
         yield from _comment("One merge starts a rollout. The other steps follow when their checks pass.")
         yield from ("proof: Cluster", "gate: Once")
     if canary.route is not None and not canary.has_cluster_proof:
-        yield from _comment("Unused pods and objects are removed after timeouts.drain, without a merge.")
+        yield from _comment("Unused pods stop after timeouts.drain, without a merge.")
         yield "cleanup: Deadline"
     if canary.route is not None:
         for note in canary.route.notes:
