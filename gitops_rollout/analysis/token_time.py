@@ -20,6 +20,8 @@ from gitops_rollout.rollout.state.metric_window import Soak
 
 _ENOUGH = 8
 """The slices with an answer that a verdict needs."""
+_SLOWEST_SCRAPE = 60
+"""Prometheus's default interval, in seconds. Even a busy engine then shows work only once in this time."""
 _MOST = 0.75
 """A mean beyond the limit fails only if this share of the slices is too, so that one stall cannot."""
 
@@ -91,6 +93,8 @@ def _is_clear(check: Check, soak: Soak, own: _Generation, stable: _Generation | 
         return False
     if own.busy_slices >= _ENOUGH:
         return soak.may_be_clear(check)
+    if own.busy_slices >= max(1, own.grid.slice_count * own.grid.step // _SLOWEST_SCRAPE):
+        return False  # it lacks only time, not requests
     is_quiet = stable is not None and (stable.busy_slices < _ENOUGH or not soak.is_last)
     return is_quiet and may_rely_on_load_test(check, soak)
 
