@@ -140,9 +140,9 @@ def find_room_hold(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
     state = builder.state
     if not state.is_superseded or state.published.failing:
         return None
-    is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES
-    if is_ready and strategy_traits(inputs.kind).object_per_revision:
-        return None
+    is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
+    if not is_short and strategy_traits(inputs.kind).object_per_revision:
+        return None  # stable needs no room, or a reviewer confirms that
     return inputs.desired.find_hold(HoldKind.ROOM)
 
 

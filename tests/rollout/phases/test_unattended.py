@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import Cleanup, GateMode, Proof
 from gitops_rollout.api.policy.strategy import Capacity
@@ -224,3 +224,10 @@ def test_pods_that_still_get_requests_outlast_the_deadline(mode, leaving, ending
     if ending == "merge":
         assert stage.merge().sizes[leaving]["Decode"] == 0
     assert leaving not in running(wait(override(stage)))
+
+
+def test_pending_pods_do_not_keep_a_reviewer_from_confirming_that_stable_is_ready():
+    stage = superseded()
+    plan_input = stage.plan_input
+    stage.plan_input = lambda command: plan_input(command).with_holds(Hold(HoldKind.ROOM, "room for stable"))
+    assert stage.run_pass().plan.gate_to_open.step == "stable-traffic"
