@@ -32,10 +32,10 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.edits.finder import WATCHED_KINDS
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.reconcile.snapshot import unknown_kind_problem
+from gitops_rollout.rollout.phases.output_branch.orphans import has_no_replicas
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
@@ -187,9 +187,7 @@ def _describe_unfinished(kind: Kind, state: State, ref: str) -> str:
         return f"a rollout is in progress; finish it, or run: gitops-rollout abort {ref}"
     routed = state.routed
     kind = kind.under(state.strategy)
-    has_running_orphan = any(
-        strategy_of(kind).emptied(kind, orphan) != orphan for orphan in state.orphans.values()
-    )
+    has_running_orphan = not all(has_no_replicas(kind, orphan) for orphan in state.orphans.values())
     if state.withdraw is not None:
         change = "its deletion"
     elif state.candidate is not None or state.autoscaling is not None:

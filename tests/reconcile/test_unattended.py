@@ -3,8 +3,10 @@
 import pytest
 
 from gitops_rollout.forge.results.wording import describe_obstacle
+from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.onboarding.export import plan_export
 from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.phases.output_branch.orphans import has_no_replicas
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests import gitrepo
@@ -97,3 +99,14 @@ def test_an_export_leaves_out_the_empty_object_that_awaits_the_next_merge(world)
         export = plan_export(runner)
     exported = [each.name.name for each in export.objects if each.name.kind == "ModelServing"]
     assert (export.obstacles, exported) == ([], [state.graph(state.stable).name])
+
+
+@pytest.mark.parametrize(("kind_of_component", "is_empty"), [("worker", True), ("epp", False)])
+def test_a_graph_whose_endpoint_picker_runs_is_not_empty(kind_of_component, is_empty):
+    kind = kind_named("DynamoGraphDeployment")
+    graph = {
+        "apiVersion": "nvidia.com/v1alpha1",
+        "kind": "DynamoGraphDeployment",
+        "spec": {"services": {"Only": {"componentType": kind_of_component, "replicas": 1}}},
+    }
+    assert has_no_replicas(kind, kind.parallel.scale_to_zero(graph)) is is_empty

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.documents.published_manifest import read_object
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
 from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.record import LABEL_DOMAIN
@@ -73,16 +74,16 @@ def keep_until_next_gate(
         manifest = read_object(raw) if path.rpartition("/")[0] == "capacity" else {}
         name = text(at(manifest, "metadata", "name"))
         is_named = manifest.get("kind") == inputs.key.kind and name in names
-        if is_named and _is_empty(inputs, manifest):
+        if is_named and has_no_replicas(inputs.kind, manifest):
             orphans[name] = _strip_annotations(manifest)
     return builder.with_state(orphans=orphans)
 
 
-def _is_empty(inputs: PublishedPlanInput, manifest: Object) -> bool:
-    """A scaler may own a count, and Dynamo's endpoint picker cannot be scaled to zero at all."""
-    desired = inputs.kind.observed.desired_replicas(manifest, {})
+def has_no_replicas(kind: Kind, manifest: Object) -> bool:
+    """Return whether an object runs no pod. A scaler may own a count, and an endpoint picker always runs."""
+    desired = kind.observed.desired_replicas(manifest, {})
     has_replicas = any(component.replicas for component in desired.values())
-    return not has_replicas and strategy_of(inputs.kind).emptied(inputs.kind, manifest) == manifest
+    return not has_replicas and strategy_of(kind).emptied(kind, manifest) == manifest
 
 
 def _retire_restored_pools(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
