@@ -190,7 +190,12 @@ def _with_changes(
 ) -> PassThroughObject:
     service = parse_object(written.raw)
     rewritten = _apply_changes(service, fields, followed)
-    return written if rewritten == service else replace(written, raw=emit(rewritten).encode())
+    return written if rewritten == service else replace(written, raw=_emit_service(json.dumps(rewritten)))
+
+
+@lru_cache(2_000)
+def _emit_service(as_json: str) -> bytes:
+    return emit(json.loads(as_json)).encode()
 
 
 @lru_cache(2_000)
