@@ -39,6 +39,7 @@ from gitops_rollout.rollout.state.room_use import RoomCheck
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic.stepwise_return import count_round
 
 _NEAR_FUTURE = timedelta(days=1)
 
@@ -106,18 +107,16 @@ def _find_return_hold(
     stable = history.get(before.stable)
     if stable is None:
         return None
-    kind = inputs.kind.under(before.strategy)
-    name = routing.object_name(before, before.candidate) or inputs.key.name
     try:
-        pods = cluster.pods(inputs.key.namespace, kind.observed.pods(name))
+        pods = _list_pods(inputs, before, cluster, leaving=before.candidate, successor=before.stable)
     except ClusterUnavailable:
         return None  # stable's pods are not counted either, so nothing moves
     wait = inputs.observation.capacity_waits.get(before.stable)
     forecast = forecast_room(
         cluster.list_if_allowed,
         history.spec(inputs.key, stable.text, before.accepted.controls),
-        [pod for pod in pods if at(pod, "metadata", "labels", REVISION_LABEL) != before.stable],
-        dict.fromkeys(before.partition or (), 1),
+        pods,
+        count_round(inputs.kind.under(before.strategy), before),
         get_if_allowed=cluster.get_if_allowed,
         pending_since=wait.since if wait is not None else "",
     )
@@ -127,6 +126,20 @@ def _find_return_hold(
     return Hold(HoldKind.ROOM, message, _name_pods(forecast), remedy=forecast.remedy)
 
 
+def _list_pods(
+    inputs: PlanInput, state: State, cluster: ClusterReader, *, leaving: str | None, successor: str | None
+) -> list[Object]:
+    """Return the pods of the objects of the revision `leaving`, without those that run its successor."""
+    observed = inputs.kind.under(state.strategy).observed
+    names = [graph.name for graph in graphs.graphs_of(state, leaving)]
+    return [
+        pod
+        for name in names or [routing.object_name(state, leaving) or inputs.key.name]
+        for pod in cluster.pods(inputs.key.namespace, observed.pods(name))
+        if at(pod, "metadata", "labels", REVISION_LABEL) != successor
+    ]
+
+
 def _read_forecast(
     inputs: PlanInput, planned: Plan, cluster: ClusterReader | None, successor: Spec
 ) -> tuple[RoomForecast, Sequence[Object]]:
@@ -134,15 +147,8 @@ def _read_forecast(
     if cluster is None:
         return RoomForecast(unchecked="the service reads no cluster"), ()
     state = planned.state
-    observed = inputs.kind.under(state.strategy).observed
-    names = [graph.name for graph in graphs.graphs_of(state, state.stable)]
     try:
-        pods = [
-            pod
-            for name in names or [routing.object_name(state, state.stable) or inputs.key.name]
-            for pod in cluster.pods(inputs.key.namespace, observed.pods(name))
-            if at(pod, "metadata", "labels", REVISION_LABEL) != state.offered
-        ]
+        pods = _list_pods(inputs, state, cluster, leaving=state.stable, successor=state.offered)
     except ClusterUnavailable:
         return RoomForecast(unchecked="stable's pods could not be listed"), ()
     is_loading = any(

@@ -8,7 +8,6 @@ and only the checks of this module apply.
 
 from dataclasses import replace
 
-from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -20,6 +19,7 @@ from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic.stepwise_return import count_round, find_room_hold
 
 
 def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -79,17 +79,16 @@ def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Return the next `maxUnavailable` replicas to stable, once those of the last round are ready."""
     state = builder.state
     observation = inputs.observation
-    if observation.unapplied or inputs.desired.find_hold(HoldKind.ROOM):
+    if observation.unapplied or find_room_hold(inputs, builder):
         return builder
     ready = ready_units(inputs.kind, state.accepted.controls, observation, state.stable)
-    scopes = inputs.kind.ordinal_scopes(state.accepted.controls)
+    sizes = count_round(inputs.kind, state)
     partition = {}
     for name, split in routing.component_splits(inputs.kind, builder.history, state).items():
         kept = (state.lowest_partition or {}).get(name, 0)
         # With stable's template published, `split.candidate` counts the replicas that have returned.
         if split.stable > kept + 1 and ready.get(name, 0) >= kept + split.candidate:
-            size = scopes[name].max_unavailable if name in scopes else 1
-            partition[name] = max(kept + 1, split.stable - max(1, size))
+            partition[name] = max(kept + 1, split.stable - sizes.get(name, 1))
     if not partition:
         return builder
     since = replace(state.since, drain=format_timestamp(inputs.now))  # each round has the time for a load

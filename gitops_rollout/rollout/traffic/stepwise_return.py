@@ -16,10 +16,12 @@ from math import floor
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import traffic_changed
 from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.state.time_limits import SCHEDULING_TIME
@@ -144,6 +146,18 @@ def find_room_hold(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
     if not is_short and strategy_traits(inputs.kind).object_per_revision:
         return None  # stable needs no room, or a reviewer confirms that
     return inputs.desired.find_hold(HoldKind.ROOM)
+
+
+def count_round(kind: Kind, state: State) -> dict[str, int]:
+    """Return the replicas of each component that one round may stop, if nothing has failed."""
+    controls = state.accepted.controls
+    if strategy_traits(kind).object_per_revision:
+        allowed = state.accepted.parsed_policy.capacity.max_unavailable
+        sizes = {name: allowed.rounded_down(count) for name, count in kind.counts(controls).items()}
+        sizes |= {name: budget.unavailable for name, budget in no_surge.find_budgets(kind, state).items()}
+    else:
+        sizes = {name: scope.max_unavailable for name, scope in kind.ordinal_scopes(controls).items()}
+    return {name: max(1, sizes.get(name, 1)) for name in state.partition or ()}
 
 
 def _policy_targets(inputs: PlanInput, builder: PlanBuilder, *, may_lack: bool = True) -> dict[str, int]:

@@ -77,7 +77,7 @@ class PaperCluster:
         found = (value for value in self.objects if value["kind"] == kind)
         return tuple(value for value in found if namespace in ("", value["metadata"]["namespace"]))
 
-    def forecast(self, replicas=1, *, leaves_gap=False, **successor):
+    def forecast(self, replicas=1, *, leaves_gap=False, pending_since="", **successor):
         checked = kind_named("ModelServing").check(
             serving(pod_spec(**successor), self.scheduler, self.queue), ""
         )
@@ -88,6 +88,7 @@ class PaperCluster:
             self.stable,
             {"*": replicas},
             leaves_gap=leaves_gap,
+            pending_since=pending_since,
             get_if_allowed=lambda version, kind, namespace, _: next(
                 iter(self.list_if_allowed(version, kind, namespace)), None
             ),

@@ -258,3 +258,14 @@ def test_karpenter_adds_no_node_beyond_its_limit_of_nodes(limit, gpus):
     pool = {"spec": {"limits": {"nodes": limit, GPU: 12}}, "status": {"resources": {"nodes": "2", GPU: "8"}}}
     pod = {"spec": {"containers": [{"resources": {"limits": {GPU: 1}}}]}}
     assert [growth.gpus for growth in NodeAutoscalers([], [pool]).find_growth(pod)] == gpus
+
+
+@pytest.mark.parametrize(
+    ("created", "priority", "is_ahead"), [("09:00", 0, True), ("11:00", 0, False), ("11:00", 100, True)]
+)
+def test_successor_that_is_pending_already_keeps_its_place_in_the_queue(created, priority, is_ahead):
+    cluster = PaperCluster()
+    pod = cluster.pod("training", priority=priority)
+    pod["metadata"]["creationTimestamp"] = f"2026-01-01T{created}:00Z"
+    assert cluster.ahead() == ["training"]
+    assert cluster.ahead(pending_since="2026-01-01T10:00:00Z") == ["training"] * is_ahead
