@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.forge.results.wording import describe_obstacle
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.onboarding.export import plan_export
@@ -103,7 +104,7 @@ def test_an_export_leaves_out_the_empty_object_that_awaits_the_next_merge(world)
 
 @pytest.mark.parametrize(("kind_of_component", "is_empty"), [("worker", True), ("epp", False)])
 def test_a_graph_whose_endpoint_picker_runs_is_not_empty(kind_of_component, is_empty):
-    kind = kind_named("DynamoGraphDeployment")
+    kind = kind_named("DynamoGraphDeployment").under(Strategy.NEW_GRAPH)
     graph = {
         "apiVersion": "nvidia.com/v1alpha1",
         "kind": "DynamoGraphDeployment",
