@@ -44,6 +44,15 @@ def test_next_version_may_be_committed_at_any_moment(scenario, load_minutes, str
         assert "0.10.2-third" in str(world.revision_specs[stable]), moment.tick
 
 
+def test_next_version_may_meet_a_merge_that_replaces_replicas_in_place():
+    moments = [world for world in sweep.moments("observed") if LONG or world.snapshot.head.has_merged_gate]
+    assert moments
+    for moment in moments:
+        world = sweep.commit_next_version(moment, 5)
+        assert sweep.violations(world) == {}, moment.tick
+        assert running(world) == {world.snapshot.state.stable} != {moment.snapshot.state.stable}, moment.tick
+
+
 def test_restored_backup_does_not_resume_an_aborted_rollout():
     for moment in sample("init-once", 16):
         if moment.snapshot.head.has_merged_gate:

@@ -82,13 +82,18 @@ def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if observation.unapplied or find_room_hold(inputs, builder):
         return builder
     ready = ready_units(inputs.kind, state.accepted.controls, observation, state.stable)
+    serving = ready_units(inputs.kind, state.accepted.controls, observation, state.candidate or "")
+    first_candidates = live_ordinals.first_candidates(inputs, builder)
     sizes = count_round(inputs.kind, state)
     partition = {}
     for name, split in routing.component_splits(inputs.kind, builder.history, state).items():
-        kept = (state.lowest_partition or {}).get(name, 0)
+        # A replica that is created below the partition, as after an eviction, may run stable already.
+        kept = max((state.lowest_partition or {}).get(name, 0), first_candidates.get(name, 0))
+        # The candidate has traffic, so one of its ready replicas stays.
+        size = min(sizes.get(name, 1), split.stable - kept - 1, serving.get(name, 0) - 1)
         # With stable's template published, `split.candidate` counts the replicas that have returned.
-        if split.stable > kept + 1 and ready.get(name, 0) >= kept + split.candidate:
-            partition[name] = max(kept + 1, split.stable - sizes.get(name, 1))
+        if size > 0 and ready.get(name, 0) >= kept + split.candidate:
+            partition[name] = split.stable - size
     if not partition:
         return builder
     since = replace(state.since, drain=format_timestamp(inputs.now))  # each round has the time for a load
