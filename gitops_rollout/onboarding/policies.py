@@ -10,6 +10,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.proposal.canary import (
     Canary,
+    build_forecast,
     find_objections,
     with_probed_ports,
     with_stop_advice,
@@ -115,7 +116,8 @@ def choose_policies(
     extended = _with_folder(pipeline, placement)
     while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
         source = files.with_files(placement.render(tried)).read(extended)
-        found = {canary.key: next(find_objections(source, cluster, canary), "") for canary in tried}
+        forecast = build_forecast(source, cluster)
+        found = {canary.key: next(find_objections(source, cluster, canary, forecast), "") for canary in tried}
         if not any(found.values()):
             for canary in _with_selector_advice(source, cluster, _with_policy_advice(source, cluster, tried)):
                 remaining[canary.key][0] = with_probed_ports(

@@ -1,12 +1,14 @@
 """From a graph that a user wrote to its canary: the frontend, shared objects and the new graph's name."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
+from gitops_rollout.passthrough import selectors
 from tests import gitrepo
 from tests.onboarding.proposals import finish_and_abort, with_new_variable
 
@@ -168,3 +170,11 @@ def test_proposed_canary_finishes_and_aborts(user, value, mode, settings):
     policy = yaml.safe_load((user.checkout / workload["file"]).read_bytes())
     policy["spec"] |= settings
     assert finish_and_abort(value, policy, mode) == {}
+
+
+def test_init_indexes_the_source_once_for_all_graphs(user, monkeypatch):
+    index_source = Mock(wraps=selectors.index_source)
+    monkeypatch.setattr(selectors, "index_source", index_source)
+    user.has(files(*(graph(FRONTEND, WORKER, name=name) for name in ("chat", "code", "math"))))
+    assert [bool(workload["canary"]) for workload in user.init()["workloads"]] == [True] * 3
+    assert index_source.call_count == 1

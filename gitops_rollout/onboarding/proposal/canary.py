@@ -275,8 +275,13 @@ def _autoscalers(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Ite
                 yield text(autoscaler["kind"]), name_of(autoscaler)
 
 
-def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> Iterator[str]:
-    """Yield the reasons why a rollout would be refused, held or pointless. `source` includes its policy."""
+def find_objections(
+    source: Source, cluster: ClusterFacts, canary: Canary, forecast: selectors.SelectorForecast | None = None
+) -> Iterator[str]:
+    """Yield the reasons why a rollout would be refused, held or pointless. `source` includes its policy.
+
+    Many workloads should share one `forecast` from `build_forecast`, because it indexes the whole source.
+    """
     key = canary.key
     rollout = source.policies.revision_rollouts.get(key)
     if rollout is None:
@@ -299,7 +304,7 @@ def find_objections(source: Source, cluster: ClusterFacts, canary: Canary) -> It
         yield f"{shared}, which a limited capacity needs"
     yield from describe_dependent_planners(source, key)
     if not canary.keeps_name:
-        yield from _rename_objections(source, cluster, key)
+        yield from _rename_objections(forecast or build_forecast(source, cluster), cluster, key)
 
 
 def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | None = None) -> Canary:
@@ -354,15 +359,22 @@ def list_probed_ports(source: Source, key: WorkloadKey, default_policy: str | No
     )
 
 
-def _rename_objections(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Iterator[str]:
-    """Yield the objects that would hold a rollout in which the workload gets another name."""
+def build_forecast(source: Source, cluster: ClusterFacts) -> selectors.SelectorForecast:
+    """Index the objects in Git and in the cluster that may send requests to a workload."""
     live = (
         value
         for value in cluster.of_kind(*selectors.SENDING_KINDS)
         if key_of(value) not in source.passthrough and not _is_generated(value)
     )
     indexes = (selectors.index_source(source), SenderIndex.of_cluster(live))
-    forecast = selectors.SelectorForecast(source, selectors.sender_keys_by_namespace(source), indexes)
+    return selectors.SelectorForecast(source, selectors.sender_keys_by_namespace(source), indexes)
+
+
+def _rename_objections(
+    forecast: selectors.SelectorForecast, cluster: ClusterFacts, key: WorkloadKey
+) -> Iterator[str]:
+    """Yield the objects that would hold a rollout in which the workload gets another name."""
+    source = forecast.source
     gateway = source.policy(key).policy.gateway
     yield from (warning.message for warning in forecast.warnings(key, source, renames=True, gateway=gateway))
     written = {(found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace}
