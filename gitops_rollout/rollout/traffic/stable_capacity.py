@@ -13,13 +13,12 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.stepwise_return import count_round, find_room_hold
+from gitops_rollout.rollout.traffic.stepwise_return import count_ready, count_round, find_room_hold
 
 
 def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -78,11 +77,10 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Return the next `maxUnavailable` replicas to stable, once those of the last round are ready."""
     state = builder.state
-    observation = inputs.observation
-    if observation.unapplied or find_room_hold(inputs, builder):
+    if inputs.observation.unapplied or find_room_hold(inputs, builder):
         return builder
-    ready = ready_units(inputs.kind, state.accepted.controls, observation, state.stable)
-    serving = ready_units(inputs.kind, state.accepted.controls, observation, state.candidate or "")
+    ready = count_ready(inputs, builder, state.stable)
+    serving = count_ready(inputs, builder, state.candidate)
     first_candidates = live_ordinals.first_candidates(inputs, builder)
     sizes = count_round(inputs.kind, state)
     partition = {}
@@ -110,7 +108,7 @@ def _has_replaced_pending(inputs: PlanInput, builder: PlanBuilder) -> bool:
     observation = inputs.observation
     if state.partition != state.lowest_partition or state.candidate in observation.capacity_waits:
         return False
-    ready = ready_units(inputs.kind, state.accepted.controls, observation, state.candidate or "")
+    ready = count_ready(inputs, builder, state.candidate)
     return observation.is_replacing and not observation.unapplied and min(ready.values(), default=0) > 1
 
 
@@ -179,7 +177,7 @@ def count_ready_beside_pending(inputs: PlanInput, builder: PlanBuilder) -> Thres
     candidate = builder.state.candidate or ""
     if candidate not in inputs.observation.capacity_waits:
         return {}
-    return ready_units(inputs.kind, builder.state.accepted.controls, inputs.observation, candidate)
+    return count_ready(inputs, builder, candidate)
 
 
 def _with_partition(builder: PlanBuilder, changed: Thresholds) -> PlanBuilder:

@@ -47,7 +47,7 @@ def first_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
     else:
         splits = routing.component_splits(inputs.kind, builder.history, state)
         kept = {name: split.stable for name, split in splits.items()}
-    seen = _count_ready(inputs, builder, state.stable)
+    seen = count_ready(inputs, builder, state.stable)
     ready = {**seen, **{name: min(count, seen.get(name, count)) for name, count in kept.items()}}
     return _weight_left(inputs, builder, ready)
 
@@ -56,7 +56,7 @@ def next_weight(inputs: PlanInput, builder: PlanBuilder) -> int:
     """Return the candidate's weight for the replicas of stable that are ready now."""
     published = builder.state.published
     if is_stable_observed(inputs, builder):
-        ready = _count_ready(inputs, builder, builder.state.stable)
+        ready = count_ready(inputs, builder, builder.state.stable)
         return 0 if _has_all_it_can_get(inputs, builder, ready) else _weight_left(inputs, builder, ready)
     # Stable has traffic already, so it is known to serve.
     return 0 if published.failing and published.traffic_percent < 100 else published.traffic_percent
@@ -82,7 +82,7 @@ def _has_all_it_can_get(inputs: PlanInput, builder: PlanBuilder, ready: Threshol
 def is_stable_observed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the cluster has applied stable's replicas, and shows how many are ready."""
     stable = builder.state.stable
-    return stable not in inputs.observation.unapplied and bool(_count_ready(inputs, builder, stable))
+    return stable not in inputs.observation.unapplied and bool(count_ready(inputs, builder, stable))
 
 
 def is_stable_blocked(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -101,7 +101,7 @@ def _must_make_room(inputs: PlanInput, builder: PlanBuilder) -> bool:
     return not is_routine and is_stable_blocked(inputs, builder)
 
 
-def _count_ready(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> Thresholds:
+def count_ready(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> Thresholds:
     return ready_units(inputs.kind, builder.state.accepted.controls, inputs.observation, revision or "")
 
 
@@ -152,26 +152,25 @@ def count_round(kind: Kind, state: State) -> dict[str, int]:
     """Return the replicas of each component that one round may stop, if nothing has failed."""
     controls = state.accepted.controls
     if strategy_traits(kind).object_per_revision:
-        allowed = state.accepted.parsed_policy.capacity.max_unavailable
-        sizes = {name: allowed.rounded_down(count) for name, count in kind.counts(controls).items()}
-        sizes |= {name: budget.unavailable for name, budget in no_surge.find_budgets(kind, state).items()}
+        sizes = _max_unavailable(kind, state, kind.counts(controls))
     else:
         sizes = {name: scope.max_unavailable for name, scope in kind.ordinal_scopes(controls).items()}
     return {name: max(1, sizes.get(name, 1)) for name in state.partition or ()}
 
 
+def _max_unavailable(kind: Kind, state: State, counts: Thresholds) -> dict[str, int]:
+    """Return the replicas of each component that the policy allows to be unavailable."""
+    allowed = state.accepted.parsed_policy.capacity.max_unavailable
+    sizes = {name: allowed.rounded_down(count) for name, count in counts.items()}
+    return sizes | {name: budget.unavailable for name, budget in no_surge.find_budgets(kind, state).items()}
+
+
 def _policy_targets(inputs: PlanInput, builder: PlanBuilder, *, may_lack: bool = True) -> dict[str, int]:
     """Return the replicas of each component that the policy wants serving."""
-    budgets = no_surge.find_budgets(inputs.kind, builder.state)
-    allowed = builder.policy.capacity.max_unavailable
-    targets = {}
     counts = dict(inputs.kind.counts(builder.state.accepted.controls))
     counts |= count_undivided_workers(inputs, builder.state, builder.state.stable)
-    for name, count in counts.items():
-        unavailable = budgets[name].unavailable if name in budgets else allowed.rounded_down(count)
-        if count:
-            targets[name] = max(1, count - unavailable) if may_lack else count
-    return targets
+    unavailable = _max_unavailable(inputs.kind, builder.state, counts) if may_lack else {}
+    return {name: max(1, count - unavailable.get(name, 0)) for name, count in counts.items() if count}
 
 
 def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds) -> dict[str, int]:
@@ -183,7 +182,7 @@ def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds)
         lacks_room = state.stable in inputs.observation.capacity_waits
         if can_serve or lacks_room or builder.policy.capacity.max_surge is not None:
             return dict.fromkeys(targets, 1)
-    usable = dict(_count_ready(inputs, builder, state.candidate))
+    usable = dict(count_ready(inputs, builder, state.candidate))
     if _must_make_room(inputs, builder):
         for name, count in graphs.replicas_of(state, state.candidate).items():
             usable[name] = min(usable.get(name, count), count - 1)
@@ -216,7 +215,7 @@ def shrink_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         or graphs.shared_deletion_label(builder.history, state)
     ):
         return builder
-    ready = _count_ready(inputs, builder, state.stable)
+    ready = count_ready(inputs, builder, state.stable)
     kept = _replicas_for(inputs, builder, _serving_targets(inputs, builder, ready))
     counts = inputs.kind.counts(state.accepted.controls)
     partition = dict(state.partition or {})
