@@ -116,7 +116,7 @@ def choose_policies(
     extended = _with_folder(pipeline, placement)
     while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
         source = files.with_files(placement.render(tried)).read(extended)
-        forecast = build_forecast(source, cluster)
+        forecast = None if all(canary.keeps_name for canary in tried) else build_forecast(source, cluster)
         found = {canary.key: next(find_objections(source, cluster, canary, forecast), "") for canary in tried}
         if not any(found.values()):
             for canary in _with_selector_advice(source, cluster, _with_policy_advice(source, cluster, tried)):
