@@ -33,7 +33,7 @@ from gitops_rollout.rollout.state.time_limits import is_left_out
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import routing, stable_capacity, stepwise_return
+from gitops_rollout.rollout.traffic import broken_replicas, routing, stable_capacity, stepwise_return
 from gitops_rollout.rollout.traffic.lost_workers import restore_lost_workers
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.traffic.selected_revisions import list_selected
@@ -82,6 +82,7 @@ def _begin_return(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     is_undersized = builder.rolling_back and routing.is_stable_undersized(inputs.kind, builder.history, state)
     # A single ready replica cannot both keep serving and return to stable.
     is_last = 1 in stable_capacity.count_ready_beside_pending(inputs, builder).values()
+    is_last = is_last or broken_replicas.must_move_traffic(inputs, builder)
     if (is_undersized or state.is_superseded) and (
         not is_last or stable_capacity.why_stable_cannot_serve(inputs, builder)
     ):
@@ -374,6 +375,8 @@ def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     serving = observation.request_replicas(state.candidate or "")
     if sizing.is_unrouted(inputs.kind, state) and any(serving.values()):
         return False  # unready pods get no requests here, and removing the ready ones would cost capacity
+    if broken_replicas.must_move_traffic(inputs, builder):
+        return True
     is_short = observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.NO
     return is_short and stable_capacity.can_stable_take_over(inputs, builder)
 

@@ -11,13 +11,13 @@ from dataclasses import replace
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic import broken_replicas, routing
 from gitops_rollout.rollout.traffic.stepwise_return import count_ready, count_round, find_room_hold
 
 
@@ -32,6 +32,8 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _with_partition(
             builder, {name: split.in_place_rollback_partition for name, split in splits.items()}
         )
+    if broken_replicas.can_replace_first(inputs, builder):
+        return builder
     if builder.state.is_superseded:
         return _begin_round(inputs, _protect_replicas(inputs, builder))
     if min(count_ready_beside_pending(inputs, builder).values(), default=0) > 1:
@@ -56,13 +58,20 @@ def _protect_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Begin to return replicas to stable once the step that `restore_replicas` stopped has come to rest."""
-    observation = inputs.observation
     if not strategy_traits(inputs.kind).rolls_back_by_template:
         return builder
+    if broken_replicas.can_replace_first(inputs, builder):
+        return _with_partition(builder, builder.state.lowest_partition or {})
+    if _has_replaced_unready(inputs, builder):
+        return _protect_replicas(inputs, builder)
     if builder.state.is_superseded:
         return _begin_round(inputs, builder)
-    if _has_replaced_pending(inputs, builder):
-        return _protect_replicas(inputs, builder)
+    return _resume_abort(inputs, builder)
+
+
+def _resume_abort(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Revert the upper half if all replicas are protected and at rest, and stable needs more."""
+    observation = inputs.observation
     splits = routing.component_splits(inputs.kind, builder.history, builder.state)
     has_enough = observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.YES
     if observation.is_replacing or has_enough or any(split.candidate for split in splits.values()):
@@ -77,7 +86,7 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Return the next `maxUnavailable` replicas to stable, once those of the last round are ready."""
     state = builder.state
-    if inputs.observation.unapplied or find_room_hold(inputs, builder):
+    if inputs.observation.unapplied or inputs.observation.is_replacing or find_room_hold(inputs, builder):
         return builder
     ready = count_ready(inputs, builder, state.stable)
     serving = count_ready(inputs, builder, state.candidate)
@@ -102,20 +111,26 @@ def _is_unseen(inputs: PlanInput, builder: PlanBuilder) -> bool:
     return builder.policy.proof is not Proof.CLUSTER and not inputs.observation.answers
 
 
-def _has_replaced_pending(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the partition exposes all replicas of the candidate, of which none is pending now."""
+def _has_replaced_unready(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the partition still uncovers the whole candidate, after an unready replica has gone."""
     state = builder.state
     observation = inputs.observation
     if state.partition != state.lowest_partition or state.candidate in observation.capacity_waits:
         return False
-    ready = count_ready(inputs, builder, state.candidate)
-    return observation.is_replacing and not observation.unapplied and min(ready.values(), default=0) > 1
+    # The replacement must exist, because Kthena may create a protected replica from the candidate.
+    states = {pod.state for pod in observation.observed_pods or ()}
+    if PodState.TERMINATING in states or (observation.is_replacing and states == {PodState.READY}):
+        return False
+    splits = routing.component_splits(inputs.kind, builder.history, state)
+    if observation.unapplied or any(split.total == 1 for split in splits.values()):
+        return False
+    return min(count_ready(inputs, builder, state.candidate).values(), default=0) > 0
 
 
 def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether a replica may be starting. One that has failed is not waited for."""
-    rejected, observation = builder.state.rejected, inputs.observation
-    if rejected is not None and rejected.why == "failed" and not rejected.said:
+    observation = inputs.observation
+    if broken_replicas.have_pods_failed(builder.state):
         return False
     # If the cluster was not read, the next pass finds out under Cluster proof.
     if observation.answers:

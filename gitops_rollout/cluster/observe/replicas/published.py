@@ -11,6 +11,7 @@ from typing import TypeAlias
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.traffic.routing import is_restoring_stable
 
@@ -60,6 +61,9 @@ def _split_at_partition(
     # and the state may hold one number for the whole workload (`WHOLE`). The `min` keeps a partition above
     # the replica count from making the candidate's share negative.
     partition = (state.partition or {}).get(WHOLE, 0)
+    # An abort keeps the rollout's partition while an unready replica is replaced. Stable still needs half.
+    is_returning = is_restoring_stable(state) and state.phase is RolloutPhase.ROLLING_BACK
+    is_uncovered = is_returning and state.partition == state.lowest_partition
     stable = {}
     for name, desired in components.items():
         held_back = ceil(partition * desired.replicas / 100) if in_percent else partition
@@ -69,6 +73,8 @@ def _split_at_partition(
         elif is_restoring_stable(state) and stable[name] == desired.replicas:
             # An abort that has stopped a step protects all replicas, but needs only half of them on stable.
             stable[name] = ceil(desired.replicas / 2)
+        elif is_uncovered and desired.replicas > 1:
+            stable[name] = max(stable[name], ceil(desired.replicas / 2))
     candidate = {name: count - stable[name] for name, count in total.items()}
     return {state.stable: stable, state.candidate: candidate}
 

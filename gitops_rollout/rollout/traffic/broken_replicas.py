@@ -1,0 +1,80 @@
+"""Decide what a return in place does if one of the candidate's groups does not become ready.
+
+A partition protects the lowest groups, so it would keep the broken one and replace those that serve. Among
+the groups that it does not protect, Kthena replaces the unready ones first. So the partition uncovers the
+whole candidate until the broken groups have been replaced, and then protects the others again.
+"""
+
+from datetime import timedelta
+
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.facts import ObservedPod, PodState
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.rollout.traffic.stepwise_return import count_ready, count_round
+
+_FIRST_STATUS = timedelta(seconds=10)
+"""The time in which a new pod gets a node, and the kubelet reports that it is not ready."""
+
+
+def can_replace_first(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a group is broken, and a ready one stays when the partition uncovers them all."""
+    state = builder.state
+    broken = _list_broken(inputs, builder)
+    if not broken:
+        return False
+    ready = count_ready(inputs, builder, state.candidate).get(WHOLE, 0)
+    if not ready:
+        return not inputs.observation.has_ready_replica(state.stable)  # nothing serves, so nothing is lost
+    stopped = count_round(inputs.kind, state)[WHOLE]
+    if have_pods_failed(state) or any(_is_down_for_kthena(inputs, pod) for pod in broken):
+        stopped -= 1
+    return ready > stopped
+
+
+def must_move_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a broken group can only go with the ready ones, and stable has as many of those."""
+    if not _list_broken(inputs, builder) or can_replace_first(inputs, builder):
+        return False
+    stable = count_ready(inputs, builder, builder.state.stable).get(WHOLE, 0)
+    return stable >= count_ready(inputs, builder, builder.state.candidate).get(WHOLE, 0) > 0
+
+
+def have_pods_failed(state: State) -> bool:
+    """Return whether the candidate was rejected for its pods, and not by a check or a person."""
+    return state.rejected is not None and state.rejected.why == "failed" and not state.rejected.said
+
+
+def _is_down_for_kthena(inputs: PlanInput, pod: ObservedPod) -> bool:
+    """Return whether a pod has failed or was never ready. Kthena overlooks one that only lost readiness."""
+    health = inputs.observation.pods
+    return pod.state is PodState.FAILING or any(
+        parse_timestamp(pod.since) - parse_timestamp(each.created) <= _FIRST_STATUS
+        for each in (health.starting if health else ())
+        if each.name == pod.name
+    )
+
+
+def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:
+    """Return the candidate's unready pods that are not worth waiting for. Pending ones have other rules."""
+    state = builder.state
+    if (
+        builder.policy.proof is not Proof.CLUSTER
+        or not builder.rolling_back
+        or not strategy_traits(inputs.kind).rolls_back_by_template
+        or WHOLE not in (state.partition or ())
+        or state.candidate in inputs.observation.capacity_waits
+    ):
+        return []
+
+    def is_broken(pod: ObservedPod) -> bool:
+        # Kthena may re-create a pod after each crash, so that it never looks old.
+        waited = inputs.now - parse_timestamp(min(pod.since, state.since.drain or pod.since))
+        return pod.state is PodState.FAILING or have_pods_failed(state) or waited >= builder.limits.load
+
+    pods = inputs.observation.observed_pods or ()
+    return [pod for pod in pods if pod.revisions == (state.candidate,) and pod.since and is_broken(pod)]

@@ -1,0 +1,92 @@
+"""A return in place ends, and keeps serving, although one of the candidate's groups stays down."""
+
+from datetime import timedelta
+from functools import cache
+
+import pytest
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.simulate.actors.pod_faults import PodFaults
+from gitops_rollout.simulate.cluster.model_loading import ModelLoading
+from gitops_rollout.simulate.engine import Simulation
+from gitops_rollout.simulate.source import THIRD
+from tests.simulate.support.abort_sweep import moments_of_rollout
+from tests.simulate.support.runs import serving_source
+from tests.simulate.support.state_explorer import fork
+
+
+@pytest.fixture(autouse=True)
+def pods_never_heal(monkeypatch):
+    monkeypatch.setattr(PodFaults, "act", lambda _: "")
+
+
+@cache
+def moments(replicas):
+    return moments_of_rollout(serving_source("observed", replicas, kthena=Kthena.MAIN))
+
+
+def describe_groups(snapshot):
+    """Return a letter for each group: S for stable, C for the candidate, in lower case if not ready."""
+    letters = {}
+    for pod in snapshot.pods:
+        letter = "S" if snapshot.revision_of(pod) == snapshot.state.stable else "C"
+        letters[pod.place] = letter if pod.ready else letter.lower()
+    return "".join(letters[place] for place in sorted(letters))
+
+
+def break_group(groups, ordinal, *, crashes):
+    """Return a simulation in which the groups were as described, until one of them went down for good."""
+    world = fork(next(each for each in moments(len(groups)) if describe_groups(each.snapshot) == groups))
+    uid = next(pod.uid for pod in world.snapshot.pods if pod.place == ordinal)
+    world.controller.set_ready(uid, ready=False)
+    world.pods_down |= {uid}
+    if crashes:
+        world.pod_statuses = {**world.pod_statuses, uid: world.pod_statuses[uid].crash(world.now)}
+    world.loading = ModelLoading(timedelta(minutes=5))
+    return Simulation(world)
+
+
+def abort(simulation):
+    simulation.world.step("command", simulation.actors._ordered(Command.ABORT))
+
+
+def commit_fix(simulation):
+    simulation.world.source_state = simulation.world.source.state(THIRD)
+
+
+def await_deadline(simulation):
+    """Leave the rollback to the service."""
+
+
+@pytest.mark.parametrize(
+    ("groups", "ordinal", "crashes", "react"),
+    [
+        ("SSCC", 2, True, commit_fix),
+        ("SSCC", 3, False, commit_fix),
+        ("SCCC", 1, True, abort),
+        ("ScCC", 1, False, await_deadline),
+        ("CCCC", 2, False, abort),
+        ("cC", 0, True, abort),
+        ("cC", 0, False, abort),
+        ("cC", 0, False, await_deadline),
+    ],
+)
+def test_only_the_broken_group_is_missing_during_the_return(groups, ordinal, crashes, react):
+    simulation = break_group(groups, ordinal, crashes=crashes)
+    stable = simulation.world.snapshot.state.stable
+    react(simulation)
+    for snapshot in simulation._calm():
+        seen = describe_groups(snapshot)
+        assert sum(map(str.isupper, seen)) >= len(groups) - 1, seen
+        if snapshot.state.candidate is None:
+            break
+    assert (seen, snapshot.state.stable) == ("S" * len(groups), stable)
+    assert simulation.world.violations == []
+
+
+def test_last_ready_group_stays_if_kthena_may_overlook_the_unready_one():
+    simulation = break_group("CC", 1, crashes=False)
+    abort(simulation)
+    assert {describe_groups(snapshot) for snapshot in simulation._calm()} == {"Cc"}
+    assert "ROLLBACK_STUCK" in {note.code for note in simulation.world.services[0].last_rendered.plan.notes}
