@@ -12,6 +12,8 @@ from gitops_rollout.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.source import THIRD
 from tests.simulate.support.abort_sweep import moments_of_rollout
+from tests.simulate.support.policies import OBSERVED
+from tests.simulate.support.role_runs import ALONE, role_source
 from tests.simulate.support.runs import serving_source
 from tests.simulate.support.state_explorer import fork
 
@@ -22,7 +24,9 @@ def pods_never_heal(monkeypatch):
 
 
 @cache
-def moments(replicas):
+def moments(replicas, by_role):
+    if by_role:  # earlier versions do not roll roles back
+        return moments_of_rollout(role_source(ALONE, ("decode",), 1, OBSERVED, Kthena.V1_1))
     return moments_of_rollout(serving_source("observed", replicas, kthena=Kthena.MAIN))
 
 
@@ -35,9 +39,10 @@ def describe_groups(snapshot):
     return "".join(letters[place] for place in sorted(letters))
 
 
-def break_group(groups, ordinal, *, crashes):
+def break_group(groups, ordinal, *, crashes, by_role=False):
     """Return a simulation in which the groups were as described, until one of them went down for good."""
-    world = fork(next(each for each in moments(len(groups)) if describe_groups(each.snapshot) == groups))
+    worlds = moments(len(groups), by_role)
+    world = fork(next(each for each in worlds if describe_groups(each.snapshot) == groups))
     uid = next(pod.uid for pod in world.snapshot.pods if pod.place == ordinal)
     world.controller.set_ready(uid, ready=False)
     world.pods_down |= {uid}
@@ -73,7 +78,16 @@ def await_deadline(simulation):
     ],
 )
 def test_only_the_broken_group_is_missing_during_the_return(groups, ordinal, crashes, react):
-    simulation = break_group(groups, ordinal, crashes=crashes)
+    assert_return_lacks_one(break_group(groups, ordinal, crashes=crashes), react)
+
+
+@pytest.mark.parametrize(("instances", "ordinal", "react"), [("SSCC", 2, commit_fix), ("SCCC", 1, abort)])
+def test_broken_instance_of_a_role_goes_first(instances, ordinal, react):
+    assert_return_lacks_one(break_group(instances, ordinal, crashes=True, by_role=True), react)
+
+
+def assert_return_lacks_one(simulation, react):
+    groups = describe_groups(simulation.world.snapshot)
     stable = simulation.world.snapshot.state.stable
     react(simulation)
     for snapshot in simulation._calm():

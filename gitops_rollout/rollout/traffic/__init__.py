@@ -13,5 +13,5 @@ pools, the backends of the revisions. The top-level `traffic` package renders th
   postponed rollout.
 - Aborts: `stable_capacity` restores stable's replicas, and `lost_workers` those that a Dynamo planner
   removed. `stepwise_return` moves traffic and GPUs back as they become ready. `broken_replicas` lets the
-  candidate's groups that do not serve go first.
+  candidate's replicas that do not serve go first.
 """

@@ -1,8 +1,8 @@
-"""Decide what a return in place does if one of the candidate's groups does not become ready.
+"""Decide what a return in place does if one of the candidate's replicas does not become ready.
 
-A partition protects the lowest groups, so it would keep the broken one and replace those that serve. Among
-the groups that it does not protect, Kthena replaces the unready ones first. So the partition uncovers the
-whole candidate until the broken groups have been replaced, and then protects the others again.
+A partition protects the lowest replicas, so it would keep the broken one and replace those that serve. Among
+the replicas that it does not protect, Kthena replaces the unready ones first. So the partition uncovers the
+whole candidate until the broken replicas have been replaced, and then protects the others again.
 """
 
 from datetime import timedelta
@@ -15,38 +15,49 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic.stepwise_return import count_ready, count_round
+from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.traffic.stepwise_return import count_ready
 
 _FIRST_STATUS = timedelta(seconds=10)
 """The time in which a new pod gets a node, and the kubelet reports that it is not ready."""
 
 
 def can_replace_first(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether a group is broken, and a ready one stays when the partition uncovers them all."""
+    """Return whether a replica is broken, and a ready one stays when the partition uncovers them all."""
     state = builder.state
     broken = _list_broken(inputs, builder)
     if not broken:
         return False
-    ready = count_ready(inputs, builder, state.candidate).get(WHOLE, 0)
+    ready = _count_routed(inputs, builder, state.candidate)
     if not ready:
-        return not inputs.observation.has_ready_replica(state.stable)  # nothing serves, so nothing is lost
-    stopped = count_round(inputs.kind, state)[WHOLE]
+        return not _count_routed(inputs, builder, state.stable)  # nothing serves, so nothing is lost
+    scope = inputs.kind.ordinal_scopes(state.accepted.controls)[_routed_name(inputs, builder)]
+    stopped = scope.groups * max(1, scope.max_unavailable)
     if have_pods_failed(state) or any(_is_down_for_kthena(inputs, pod) for pod in broken):
         stopped -= 1
     return ready > stopped
 
 
 def must_move_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether a broken group can only go with the ready ones, and stable has as many of those."""
+    """Return whether a broken replica can only go with the ready ones, and stable has as many of those."""
     if not _list_broken(inputs, builder) or can_replace_first(inputs, builder):
         return False
-    stable = count_ready(inputs, builder, builder.state.stable).get(WHOLE, 0)
-    return stable >= count_ready(inputs, builder, builder.state.candidate).get(WHOLE, 0) > 0
+    stable = _count_routed(inputs, builder, builder.state.stable)
+    return stable >= _count_routed(inputs, builder, builder.state.candidate) > 0
 
 
 def have_pods_failed(state: State) -> bool:
     """Return whether the candidate was rejected for its pods, and not by a check or a person."""
     return state.rejected is not None and state.rejected.why == "failed" and not state.rejected.said
+
+
+def _routed_name(inputs: PlanInput, builder: PlanBuilder) -> str:
+    """Return the role that gets the requests, or `WHOLE` if groups roll as a whole."""
+    return routing.serving_component(builder.state, inputs.kind.counts(builder.state.accepted.controls))
+
+
+def _count_routed(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> int:
+    return count_ready(inputs, builder, revision).get(_routed_name(inputs, builder), 0)
 
 
 def _is_down_for_kthena(inputs: PlanInput, pod: ObservedPod) -> bool:
@@ -66,7 +77,7 @@ def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:
         builder.policy.proof is not Proof.CLUSTER
         or not builder.rolling_back
         or not strategy_traits(inputs.kind).rolls_back_by_template
-        or WHOLE not in (state.partition or ())
+        or (name := _routed_name(inputs, builder)) not in (state.partition or ())
         or state.candidate in inputs.observation.capacity_waits
     ):
         return []
@@ -76,5 +87,5 @@ def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:
         waited = inputs.now - parse_timestamp(min(pod.since, state.since.drain or pod.since))
         return pod.state is PodState.FAILING or have_pods_failed(state) or waited >= builder.limits.load
 
-    pods = inputs.observation.observed_pods or ()
+    pods = (pod for pod in inputs.observation.observed_pods or () if name in (WHOLE, pod.component))
     return [pod for pod in pods if pod.revisions == (state.candidate,) and pod.since and is_broken(pod)]

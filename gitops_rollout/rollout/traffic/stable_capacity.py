@@ -124,7 +124,8 @@ def _has_replaced_unready(inputs: PlanInput, builder: PlanBuilder) -> bool:
     splits = routing.component_splits(inputs.kind, builder.history, state)
     if observation.unapplied or any(split.total == 1 for split in splits.values()):
         return False
-    return min(count_ready(inputs, builder, state.candidate).values(), default=0) > 0
+    ready = count_ready(inputs, builder, state.candidate)
+    return all(ready.get(name) for name in splits)
 
 
 def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
