@@ -22,7 +22,10 @@ def path_from(variable: str) -> Path:
     """Return the path in an environment variable. Skip the test if it is not set, in CI too."""
     if not os.environ.get(variable):
         pytest.skip(f"{variable} is not set")
-    return Path(os.environ[variable]).resolve(strict=True)
+    # Links stay: Debian's redis-server points to a binary that picks its mode by the name it is called by.
+    path = Path(os.environ[variable]).absolute()
+    assert path.exists(), f"{variable} names {path}, which does not exist"
+    return path
 
 
 def require_isolation() -> None:
