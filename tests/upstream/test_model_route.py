@@ -18,16 +18,19 @@ from tests.upstream.clients import IMAGE, MARK, constant_requests
 from tests.upstream.model_routes import advance_to, deploy, sample
 
 
+def adopt_in_place(stage, files):
+    label = "modelserving.volcano.sh/revision"
+    pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
+    revision = {"key": label, "value": pods[0]["metadata"]["labels"][label]}
+    return with_spec(in_place(files), "rollout.yaml", adopt={"revisionLabel": revision})
+
+
 @pytest.mark.parametrize("layout", ["example", "prefill-decode"])
 def test_canary_abort_and_retry_fail_no_request(environment, layout):
     files, stage = EXAMPLE if layout == "example" else disaggregated(EXAMPLE), environment.stage
     deploy(environment, files)
     if layout == "prefill-decode" and environment.kthena.release.version != "v1.0":
-        files = in_place(files)
-        label = "modelserving.volcano.sh/revision"
-        pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
-        revision = {"key": label, "value": pods[0]["metadata"]["labels"][label]}
-        files = with_spec(files, "rollout.yaml", adopt={"revisionLabel": revision})
+        files = adopt_in_place(stage, files)
 
     with constant_requests(environment.kthena) as answers:
         environment.commit(files)
@@ -64,6 +67,35 @@ def test_canary_abort_and_retry_fail_no_request(environment, layout):
             stage.until("Stable")
             assert stage.live("ModelRoute", "chat-rollout")["reason"] == "NotFound"
             assert sample(environment, 20) == {NEW: 20}
+    assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
+
+
+def test_rollback_in_place_replaces_the_group_that_never_loads_first(environment):
+    environment.require_steps()
+    stage, kubelet = environment.stage, environment.kubelet
+    files = with_spec(EXAMPLE, "chat.yaml", replicas=2)
+    files = with_spec(files, "rollout.yaml", steps=["50%", "100%"], proof="Cluster")
+    deploy(environment, files)
+    environment.commit(adopt_in_place(stage, files))
+    stage.until("Stable")
+    stage.change(OLD, NEW)
+    advance_to(environment, [[50, 50]])
+    kubelet.ready_history.clear()
+    first = set(kubelet.pods)
+    kubelet._can_be_ready = lambda pod: pod.manifest["metadata"]["uid"] in first
+
+    with constant_requests(environment.kthena) as answers:
+        for _ in range(30):
+            stage.turn()
+            if stage.gates():
+                stage.merge()
+        assert [(pod.name, pod.image) for pod in kubelet.started[3:]] == [
+            ("chat-0-server-0-0", IMAGE + version) for version in (NEW, OLD)
+        ], stage.said
+        del kubelet._can_be_ready
+        stage.change(NEW, OLD)
+        stage.until("Stable")
+    assert (stage.images(), environment.fewest_ready()) == ({IMAGE + OLD: 2}, 1)
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 
 
