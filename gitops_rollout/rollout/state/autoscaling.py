@@ -21,7 +21,7 @@ class Demand:
     """The reference point from which a component's growing load is measured."""
 
     lowest: int
-    """The fewest replicas that stable has needed in this rollout. 0 while it is scaled to zero."""
+    """The fewest replicas that stable has had in this rollout. 0 while it is scaled to zero."""
     total: int
     """The replicas of both revisions that were planned at that time."""
     has_autoscaler: bool

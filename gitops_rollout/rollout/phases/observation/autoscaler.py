@@ -217,9 +217,8 @@ def _estimate_during_steps(
     new_total = max(total, live.replicas)
     if autoscaling.is_advancing(state) and autoscaling.scaled_revision(state) == state.stable:
         # Stable shrinks as the candidate takes over traffic, so its growth counts from its lowest point.
-        needed = _count_needed(state, component, total, live.replicas)
-        if 0 < needed < demand.lowest:
-            demand = replace(demand, lowest=needed, total=total)
+        if 0 < live.replicas < demand.lowest:
+            demand = replace(demand, lowest=live.replicas, total=total)
         new_total = max(new_total, _extrapolate(state, component, demand, live.replicas))
     return _within_limits(new_total, live), demand
 
@@ -229,13 +228,15 @@ def _planned_count(state: State, revision: str | None, component: str) -> int:
     return graphs.replicas_of(state, revision).get(component, 0)
 
 
-def _count_needed(state: State, component: str, total: int, stable_count: int) -> int:
-    """Return the replicas that stable's load needs. Without a route, its floor lags a step behind that."""
+def _count_needed(state: State, component: str, demand: Demand) -> int:
+    """Return the replicas that stable needed at its lowest. Without a route, its floor lags a step behind."""
+    total = observed_counts(state.accepted.controls).get(component, 0)
     floor = _planned_count(state, state.stable, component)
-    is_kept_up_by_floor = 0 < stable_count <= floor < total
-    if is_kept_up_by_floor and not state.has_route:
-        return max(1, total - _planned_count(state, state.candidate, component))
-    return stable_count
+    was_kept_up_by_floor = floor < total and demand.lowest * total <= floor * demand.total
+    if was_kept_up_by_floor and not state.has_route:
+        left = total - _planned_count(state, state.candidate, component)
+        return max(1, demand.total * left // total)
+    return demand.lowest
 
 
 def _extrapolate(state: State, component: str, demand: Demand, stable_count: int) -> int:
@@ -247,9 +248,11 @@ def _extrapolate(state: State, component: str, demand: Demand, stable_count: int
 
     For example, stable fell from 8 to 4 replicas at a weight of 50, and now has 6. The total is 12.
     """
-    if not demand.lowest or stable_count <= _planned_count(state, state.stable, component):
+    if not 0 < demand.lowest < stable_count:
+        return 0  # it has not grown, and an autoscaler takes minutes to follow a lower floor
+    if stable_count <= _planned_count(state, state.stable, component):
         return 0  # its floor explains the count
-    by_growth = demand.total * stable_count // demand.lowest
+    by_growth = demand.total * stable_count // _count_needed(state, component, demand)
     stable_share = 100 - (state.published.weight or 0)
     if not state.has_route:
         # Every replica of either revision carries the same load.

@@ -35,6 +35,7 @@ class AutoscaledStage(ParallelStage):
     """The load needs `demand` groups. `live` holds the groups of each revision."""
 
     demand, maximum, readable, has_autoscaler = 8, 20, True, True
+    scales_down = True
     per_pod = True
     """Whether the autoscaler measures its target's pods, or the whole service."""
 
@@ -70,6 +71,7 @@ class AutoscaledStage(ParallelStage):
         assert scaled not in {size.revision for size in sizes if size.pinned}
         others = sum(live.values()) - live[scaled] if self.per_pod else 0
         floor = max((size.replicas for size in sizes if not size.pinned), default=0)
+        floor = floor if self.scales_down else max(floor, live[scaled])
         live[scaled] = min(max(self.demand - others, floor), self.maximum)
         self.live = live
         self.totals.append(sum(live.values()))
@@ -127,6 +129,21 @@ def test_candidate_grows_with_the_load_whatever_the_autoscaler_measures(per_pod)
     stage = offered(per_pod=per_pod, policy=policy).merge().run(2).merge().run(2)
     stage.demand = 16
     assert stage.run(6).counts[1:] == (8, 16)
+
+
+def test_candidate_grows_with_the_load_although_the_floor_had_kept_stable_large():
+    stage = offered(policy=replace(AUTOSCALED, steps=steps("25%", "75%", "100%").steps))
+    assert stage.merge().run(2).merge().run(2).counts == (6, 6, 8)
+    stage.demand = 16
+    assert stage.run(6).counts[1:] == (12, 16)
+
+
+@pytest.mark.parametrize("demand", [4, 8])
+def test_autoscaler_that_is_slow_to_scale_down_does_not_enlarge_the_candidate(demand):
+    policy = replace(AUTOSCALED, steps=steps("25%", "50%", "100%").steps)
+    stage = offered(demand=demand, policy=policy).merge().run(2).merge().run(2)
+    stage.scales_down = False
+    assert stage.advance().run(12).counts == (demand, None)
 
 
 def test_total_follows_a_lowered_maximum():
