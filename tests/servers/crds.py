@@ -47,16 +47,16 @@ PLURALS = {
 }
 
 
-_DEFINED: set[tuple[int, tuple[str, ...]]] = set()
-"""The CRDs installed so far, by server port."""
+_DEFINED: set[tuple[bytes, tuple[str, ...]]] = set()
+"""The CRDs installed so far, by the server's CA certificate. A later server may get the same port."""
 
 
 def install_crds(server: ApiServer, *files: tuple[str, ...]) -> None:
     """Install the CRDs in these files, unless they are already installed."""
     for file in files:
-        if (server.port, file) not in _DEFINED:
+        if (server.authority, file) not in _DEFINED:
             server.define(read_crd(file))
-            _DEFINED.add((server.port, file))
+            _DEFINED.add((server.authority, file))
 
 
 @contextmanager
