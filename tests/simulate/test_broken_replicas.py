@@ -1,5 +1,6 @@
 """A return in place ends, and keeps serving, although one of the candidate's groups stays down."""
 
+from dataclasses import replace
 from datetime import timedelta
 from functools import cache
 
@@ -9,6 +10,7 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.cluster.model_loading import ModelLoading
+from gitops_rollout.simulate.cluster.scheduler import GpuReplica
 from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.source import THIRD
 from tests.simulate.support.abort_sweep import moments_of_rollout
@@ -104,3 +106,14 @@ def test_last_ready_group_stays_if_kthena_may_overlook_the_unready_one():
     abort(simulation)
     assert {describe_groups(snapshot) for snapshot in simulation._calm()} == {"Cc"}
     assert "ROLLBACK_STUCK" in {note.code for note in simulation.world.services[0].last_rendered.plan.notes}
+
+
+def test_pod_that_hangs_in_termination_leaves_no_serving_group_unprotected():
+    simulation = break_group("SCCC", 1, crashes=True)
+    world = simulation.world
+    scaled_away = replace(next(pod for pod in world.snapshot.pods if pod.place == 3), place=4)
+    leftover = GpuReplica.from_pods(list(world.controller.members(scaled_away)), world.now)
+    world.scheduler.terminating[-1] = replace(leftover, gone_at=world.now + timedelta(days=1))
+    abort(simulation)
+    replaced = next(snapshot for snapshot in simulation._calm() if describe_groups(snapshot)[1] == "S")
+    assert (describe_groups(replaced), replaced.state.partition) == ("SSCC", {"*": 4})

@@ -261,6 +261,8 @@ class Numbering:
     """In ascending order, with those that the controller is about to create."""
     first_candidate: int | None = None
     """The position in `ordinals` of the first replica that runs the candidate."""
+    is_complete: bool = field(default=True, compare=False)
+    """Whether each of `ordinals` has a pod that is not terminating."""
 
     @property
     def gaps(self) -> list[int]:

@@ -118,8 +118,9 @@ def _has_replaced_unready(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if state.partition != state.lowest_partition or state.candidate in observation.capacity_waits:
         return False
     # The replacement must exist, because Kthena may create a protected replica from the candidate.
-    states = {pod.state for pod in observation.observed_pods or ()}
-    if PodState.TERMINATING in states or (observation.is_replacing and states == {PodState.READY}):
+    is_complete = all(numbering.is_complete for numbering in observation.numberings)
+    states = {pod.state for pod in observation.observed_pods or ()} - {PodState.TERMINATING}
+    if not is_complete or (observation.is_replacing and states == {PodState.READY}):
         return False
     splits = routing.component_splits(inputs.kind, builder.history, state)
     if observation.unapplied or any(split.total == 1 for split in splits.values()):

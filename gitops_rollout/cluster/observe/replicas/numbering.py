@@ -54,4 +54,4 @@ def _build_numbering(name: str, runs_candidate: Mapping[int, bool], size: int) -
     free = (ordinal for ordinal in count() if ordinal not in runs_candidate)
     ordinals = sorted([*runs_candidate, *islice(free, max(0, size - len(runs_candidate)))])
     positions = (position for position, ordinal in enumerate(ordinals) if runs_candidate.get(ordinal))
-    return Numbering(name, tuple(ordinals), next(positions, None))
+    return Numbering(name, tuple(ordinals), next(positions, None), is_complete=len(runs_candidate) >= size)
