@@ -101,11 +101,24 @@ def assert_return_lacks_one(simulation, react):
     assert simulation.world.violations == []
 
 
-def test_last_ready_group_stays_if_kthena_may_overlook_the_unready_one():
-    simulation = break_group("CC", 1, crashes=False)
-    abort(simulation)
-    assert {describe_groups(snapshot) for snapshot in simulation._calm()} == {"Cc"}
-    assert "ROLLBACK_STUCK" in {note.code for note in simulation.world.services[0].last_rendered.plan.notes}
+@pytest.mark.parametrize(("groups", "ordinal", "react"), [("CC", 1, abort), ("cC", 0, await_deadline)])
+def test_last_ready_group_stays_until_the_pod_that_kthena_overlooks_is_deleted(groups, ordinal, react):
+    simulation = break_group(groups, ordinal, crashes=False)
+    world = simulation.world
+    stable = world.snapshot.state.stable
+    (uid,) = world.pods_down
+    # The readiness of this pod changed long after its start, so it has been ready.
+    status = replace(world.pod_statuses[uid], created=world.now - timedelta(minutes=5))
+    world.pod_statuses = {**world.pod_statuses, uid: status}
+    react(simulation)
+    assert {describe_groups(snapshot) for snapshot in simulation._calm()} == {("cC", "Cc")[ordinal]}
+    notes = {note.code: note.message for note in world.services[0].last_rendered.plan.notes}
+    assert f"`kubectl delete pod -n serving chat-{ordinal}-" in notes["ROLLBACK_STUCK"]
+
+    world.controller.die(uid)
+    seen = [describe_groups(snapshot) for snapshot in simulation._calm()]
+    assert not any(map(str.islower, seen))
+    assert (seen[-1], world.snapshot.state.stable) == ("SS", stable)
 
 
 def test_pod_that_hangs_in_termination_leaves_no_serving_group_unprotected():

@@ -154,7 +154,11 @@ class Kubelet:
             "podIPs": [{"ip": pod.address}],
             "conditions": [
                 {"type": "Ready", "status": str(ready), "lastTransitionTime": now},
-                {"type": "PodScheduled", "status": "True"},
+                {
+                    "type": "PodScheduled",
+                    "status": "True",
+                    "lastTransitionTime": format_timestamp(pod.placed),
+                },
             ],
             "containerStatuses": [
                 {"name": container["name"], "image": container["image"], **common}

@@ -1,10 +1,12 @@
 """A canary through the real Kthena router, and its abort, under constant requests."""
 
 import re
+from unittest.mock import patch
 
 import pytest
 import requests
 
+from tests.servers.api_server import wait_until
 from tests.traffic.kthena.files import (
     EXAMPLE,
     NEW,
@@ -70,7 +72,29 @@ def test_canary_abort_and_retry_fail_no_request(environment, layout):
     assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
 
 
-def test_rollback_in_place_replaces_the_group_that_never_loads_first(environment):
+def take_turns(stage, count):
+    for _ in range(count):
+        stage.turn()
+        if stage.gates():
+            stage.merge()
+
+
+def lose_readiness(environment):
+    """Let the last new pod be ready between two passes, long enough for Kthena to see it."""
+    stage, kubelet = environment.stage, environment.kubelet
+    while len(kubelet.started) < 4:
+        take_turns(stage, 1)
+    take_turns(stage, 2)
+    pod = kubelet.started[3]
+    path = f"/apis/workload.serving.volcano.sh/v1alpha1/namespaces/{stage.namespace}/modelservings/chat"
+    with patch.object(kubelet, "_can_be_ready", lambda _: True):
+        wait_until(lambda: stage.server.ask("GET", path).body["status"].get("availableReplicas") == 2)
+    wait_until(lambda: not pod.ready)
+    return pod
+
+
+@pytest.mark.parametrize("was_ready", [False, True])
+def test_rollback_in_place_replaces_the_unready_group_first(environment, was_ready):
     environment.require_steps()
     stage, kubelet = environment.stage, environment.kubelet
     files = with_spec(EXAMPLE, "chat.yaml", replicas=2)
@@ -81,17 +105,21 @@ def test_rollback_in_place_replaces_the_group_that_never_loads_first(environment
     stage.change(OLD, NEW)
     advance_to(environment, [[50, 50]])
     kubelet.ready_history.clear()
+    kubelet.clock = lambda: stage.now
     first = set(kubelet.pods)
     kubelet._can_be_ready = lambda pod: pod.manifest["metadata"]["uid"] in first
 
     with constant_requests(environment.kthena) as answers:
-        for _ in range(30):
-            stage.turn()
-            if stage.gates():
-                stage.merge()
-        assert [(pod.name, pod.image) for pod in kubelet.started[3:]] == [
-            ("chat-0-server-0-0", IMAGE + version) for version in (NEW, OLD)
-        ], stage.said
+        if was_ready:
+            broken = lose_readiness(environment)
+            take_turns(stage, 30)
+            assert len(kubelet.started) == 4, stage.said
+            stage.server.ask("DELETE", f"/api/v1/namespaces/{stage.namespace}/pods/{broken.name}")
+        take_turns(stage, 30)
+        assert {pod.name for pod in kubelet.started[3:]} == {"chat-0-server-0-0"}, stage.said
+        # Kthena may re-create the deleted pod from the candidate.
+        versions = [pod.image.removeprefix(IMAGE) for pod in kubelet.started[3:]]
+        assert versions == [NEW, OLD] or (was_ready and versions == [NEW, NEW, OLD]), stage.said
         del kubelet._can_be_ready
         stage.change(NEW, OLD)
         stage.until("Stable")

@@ -249,6 +249,7 @@ class ObservedPod:
     command: str = ""
     """The `kubectl` command that shows why it is not ready: a container's log, or else the pod's events."""
     start_error: StartError | None = None
+    has_lost_readiness: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,6 @@ the replicas that it does not protect, Kthena replaces the unready ones first. S
 whole candidate until the broken replicas have been replaced, and then protects the others again.
 """
 
-from datetime import timedelta
-
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -17,9 +15,6 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.stepwise_return import count_ready
-
-_FIRST_STATUS = timedelta(seconds=10)
-"""The time in which a new pod gets a node, and the kubelet reports that it is not ready."""
 
 
 def can_replace_first(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -33,7 +28,7 @@ def can_replace_first(inputs: PlanInput, builder: PlanBuilder) -> bool:
         return not _count_routed(inputs, builder, state.stable)  # nothing serves, so nothing is lost
     scope = inputs.kind.ordinal_scopes(state.accepted.controls)[_routed_name(inputs, builder)]
     stopped = scope.groups * max(1, scope.max_unavailable)
-    if have_pods_failed(state) or any(_is_down_for_kthena(inputs, pod) for pod in broken):
+    if not all(map(_is_overlooked, broken)):
         stopped -= 1
     return ready > stopped
 
@@ -44,6 +39,11 @@ def must_move_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
         return False
     stable = _count_routed(inputs, builder, builder.state.stable)
     return stable >= _count_routed(inputs, builder, builder.state.candidate) > 0
+
+
+def list_overlooked(inputs: PlanInput, builder: PlanBuilder) -> list[str]:
+    """Return the names of the broken pods that Kthena would not replace before the ready ones."""
+    return [pod.name for pod in _list_broken(inputs, builder) if _is_overlooked(pod)]
 
 
 def have_pods_failed(state: State) -> bool:
@@ -60,14 +60,9 @@ def _count_routed(inputs: PlanInput, builder: PlanBuilder, revision: str | None)
     return count_ready(inputs, builder, revision).get(_routed_name(inputs, builder), 0)
 
 
-def _is_down_for_kthena(inputs: PlanInput, pod: ObservedPod) -> bool:
-    """Return whether a pod has failed or was never ready. Kthena overlooks one that only lost readiness."""
-    health = inputs.observation.pods
-    return pod.state is PodState.FAILING or any(
-        parse_timestamp(pod.since) - parse_timestamp(each.created) <= _FIRST_STATUS
-        for each in (health.starting if health else ())
-        if each.name == pod.name
-    )
+def _is_overlooked(pod: ObservedPod) -> bool:
+    """Kthena still counts a replica as running if its pod has lost readiness without a failure."""
+    return pod.has_lost_readiness and pod.state is not PodState.FAILING
 
 
 def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:

@@ -329,7 +329,7 @@ def _lower_traffic(inputs: PlanInput, builder: PlanBuilder, weight: int) -> Plan
     published = builder.state.published
     if not weight:
         if not stable_capacity.is_candidate_needed(inputs, builder):
-            builder = builder.note("CANDIDATE_UNROUTABLE", _NOT_SERVING)
+            builder = builder.note("CANDIDATE_UNROUTABLE", _LACKS_REPLICAS)
         return remove_candidate_traffic(inputs, builder)
     if weight == published.traffic_percent:
         return builder
@@ -358,7 +358,7 @@ def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             else builder
         )
     if gives_way:
-        return remove_candidate_traffic(inputs, builder).note("CANDIDATE_UNROUTABLE", _NOT_SERVING)
+        return remove_candidate_traffic(inputs, builder).note("CANDIDATE_UNROUTABLE", _LACKS_REPLICAS)
     # A binding that has waited for a sync comes first, and restarts the wait.
     awaits_binding = is_stable_unbound(state) and manages_routers(state) and state.withdraw is None
     if not overdue or awaits_binding:
@@ -430,7 +430,7 @@ _MAY_BE_LOADING = (
     "one of the two replicas may still be loading, so the other returns to stable only after "
     "timeouts.rollback: traffic stays on the candidate"
 )
-_NOT_SERVING = "the candidate is not serving: its traffic goes to stable at once"
+_LACKS_REPLICAS = "the candidate lacks ready replicas: its traffic goes to stable at once"
 _NO_ROOM = (
     "`capacity` leaves no room for both: the pods of {} stop at once. Stable serves with fewer replicas "
     "until the rest have started"

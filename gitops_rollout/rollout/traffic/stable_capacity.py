@@ -40,7 +40,7 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         # Kthena replaces the pending replica first, which costs nothing. `continue_restoring` then protects
         # the ready ones.
         return builder
-    if _may_be_replacing(inputs, builder):
+    if _may_be_replacing(inputs, builder) or broken_replicas.list_overlooked(inputs, builder):
         # The candidate must keep a ready replica, so the partition must protect those below it, too. Kthena
         # does not count a protected replica that is starting towards maxUnavailable, and would take down
         # another. So all are protected for now, which also keeps the step from replacing more of stable.

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.cluster.observe.optional_reads import event_time
+from gitops_rollout.cluster.observe.optional_reads import event_time, find_condition
 from gitops_rollout.cluster.observe.replicas import pod_causes as causes
 from gitops_rollout.cluster.observe.replicas.disruptions import find_disruption_time, list_nodes
 from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready, readiness_changed
@@ -29,6 +29,8 @@ _STARTUP_REASONS = frozenset(
     {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}
 )
 """The reasons that every healthy pod shows while it starts."""
+_FIRST_STATUS = timedelta(seconds=10)
+"""The time in which the kubelet reports a new pod as not ready."""
 _QUICK_EXIT = timedelta(minutes=1)
 """Enough for an engine to import its libraries and reject a flag."""
 _AFTER_FAILURE = ("CrashLoopBackOff", "RunContainerError")
@@ -195,7 +197,18 @@ def describe_pod(
         crash,
         command,
         error,
+        has_lost_readiness=_has_lost_readiness(pod),
     )
+
+
+def _has_lost_readiness(pod: Object) -> bool:
+    """Return whether a pod became unready later than the kubelet's first report of it."""
+    scheduled = text(at(find_condition(pod, "PodScheduled"), "lastTransitionTime"))
+    started = scheduled or text(at(pod, "metadata", "creationTimestamp"))
+    changed = readiness_changed(pod)
+    if is_ready(pod) or not started or not changed:
+        return False
+    return parse_timestamp(changed) - parse_timestamp(started) > _FIRST_STATUS
 
 
 def describe_abandoned_pods(

@@ -23,7 +23,7 @@ from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic import draining, stable_capacity
+from gitops_rollout.rollout.traffic import broken_replicas, draining, stable_capacity
 from gitops_rollout.rollout.transitions import Transition, classify_gate, required_facts
 
 
@@ -138,12 +138,18 @@ def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
     sync_remedy = "Look for an error or a suspension in the tool that applies the output branch"
     if state.since.unsynced is None:
         obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder) or "stable is not fully ready"
-        remedy = (
-            sync_remedy
-            if state.stable in observation.unapplied
-            else "If stable's pods have no room, free some GPUs, or let them take the candidate's with "
-            f"`gitops-rollout abort {workload_ref(inputs.key)} --force`"
-        )
+        if state.stable in observation.unapplied:
+            remedy = sync_remedy
+        elif pods := broken_replicas.list_overlooked(inputs, builder):
+            remedy = (
+                "Kthena may stop a serving replica before one that has only lost readiness. Run "
+                f"`kubectl delete pod -n {inputs.key.namespace} {' '.join(pods)}`"
+            )
+        else:
+            remedy = (
+                "If stable's pods have no room, free some GPUs, or let them take the candidate's with "
+                f"`gitops-rollout abort {workload_ref(inputs.key)} --force`"
+            )
         return f"{obstacle}, so the candidate keeps its traffic. {remedy}"
     live = observation.live_traffic
     weight = live.weights.get(state.candidate or "", 0) if live is not None else 0
