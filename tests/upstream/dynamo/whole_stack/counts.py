@@ -13,11 +13,11 @@ from gitops_rollout.api.json_values import at
 from tests.e2e.cluster import GRAPHS
 from tests.e2e.stack import report
 from tests.servers.api_server import TOKEN, wait_until
+from tests.upstream.pod_process import path_from
 
 WORKERS = ("Prefill", "Decode")
 PLANNER, PIN, SYNC, DEFAULT = "OpenAPI-Generator", "kube-controller-manager", "argocd-controller", "a default"
 """The field managers. A count that the webhook has filled in has none."""
-_OPERATOR = "dynamo-operator"
 _ADAPTERS = GRAPHS.replace("deployments", "deploymentscalingadapters")
 
 
@@ -35,6 +35,7 @@ class Counts:
     def __init__(self):
         self.changes = []
         self._counts, self._scaled_by = {}, {}
+        self._operator = path_from("DYNAMO_OPERATOR").name  # a Go client's field manager is its file name
 
     def of(self, graph, at_time=math.inf):
         counts = {(each.graph, each.component): each.new for each in self.changes if each.time <= at_time}
@@ -51,7 +52,7 @@ class Counts:
             if (old := self._counts.get(key)) == new:
                 continue
             author = _owner(graph, "f:spec", "f:components", f'k:{{"name":"{key[1]}"}}', "f:replicas")
-            if author == _OPERATOR:  # it copies the adapter's count
+            if author == self._operator:  # it copies the adapter's count
                 scaled = f"{name}-{key[1].lower()}", new
                 wait_until(lambda scaled=scaled: scaled in self._scaled_by)  # the other watch may lag
                 author = self._scaled_by[scaled]
