@@ -250,6 +250,12 @@ class Production:
         self.tool.refresh()
         wait_until(is_applied)
 
+    def has_backends(self):
+        """Return whether the Services that the routes name exist. Another sync object may apply them."""
+        services = {service["metadata"]["name"] for service in self.list("/api/v1", "services")}
+        rules = [route["spec"]["rules"][-1] for route in self.list(GATEWAY, "httproutes")]
+        return all(backend["name"] in services for rule in rules for backend in rule["backendRefs"])
+
     def find_routed(self, pods):
         """Return the UIDs of the pods that the live routes reach."""
         selectors = {

@@ -136,6 +136,7 @@ def test_a_sync_tool_that_does_not_know_the_repository_gets_access(guide, produc
     with production.service(install(guide, production, tmp_path)):
         production.until(lambda: len(production.pods()) == 4)
         production.until(lambda: len(production.list(GATEWAY, "httproutes")) == 2)
+        production.until(production.has_backends)
         production.serve_requests()
         guide.run()
 
