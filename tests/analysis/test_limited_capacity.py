@@ -59,7 +59,7 @@ class LateFault(BudgetRollout):
 @pytest.mark.parametrize(
     ("name", "weight"), [("all-5xx", 0), ("all-4xx", 0), ("all-hang", 0), ("some-5xx", 50)]
 )
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_first_commit_of_an_abort_takes_all_traffic_if_most_requests_fail(name, weight):
     rollout = LateFault(QUIET, CANDIDATES[name], seed=0)
     outcome = rollout.run_within("one spare replica")

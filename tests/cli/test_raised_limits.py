@@ -28,6 +28,7 @@ SOURCES = {
 
 
 @pytest.mark.parametrize("limits", SOURCES)
+@pytest.mark.sampled(1)
 def test_accepted_input_is_compared_rolled_out_and_aborted(tmp_path, monkeypatch, limits):
     team, old, new = create_team(tmp_path), tmp_path / "old.yaml", tmp_path / "new.yaml"
     team.configure("")

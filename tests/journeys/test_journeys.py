@@ -9,7 +9,7 @@ from tests.journeys.journey import Journey
 
 
 def traits(case):
-    """Return the combinations that the short suite covers. The simulator runs the whole matrix."""
+    """Return the combinations that choose the short suite's cases. The simulator runs them all."""
     fails, family = bool(expected_failure(case)), (case.is_graph, case.is_parallel)
     return {
         ("strategy", case.strategy),
@@ -31,6 +31,6 @@ def select_sample(cases):
 CASES = list(select_pairwise())
 
 
-@pytest.mark.parametrize("case", CASES if LONG else list(select_sample(CASES)), ids=str)
+@pytest.mark.parametrize("case", CASES if LONG else list(select_sample(CASES))[:6], ids=str)
 def test_journey(case, server, tmp_path):
     check_journey(case, server, tmp_path, Journey)

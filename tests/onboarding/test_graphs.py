@@ -164,6 +164,7 @@ PICKER = part(
     ],
     ids=["grove", "lws", "picker", "untyped"],
 )
+@pytest.mark.sampled(2)
 def test_proposed_canary_finishes_and_aborts(user, value, mode, settings):
     user.has(files(value))
     (workload,) = user.init("--dynamo", mode.value, *GATEWAY)["workloads"]

@@ -82,6 +82,7 @@ def assert_valid_and_finishing(user, objects, proposal):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(CANARIES.keys() - {*AUTOSCALED}))
+@pytest.mark.sampled(4)
 def test_canary_without_a_cluster(user, name):
     objects = load(user, name)
     proposal = user.init()
@@ -91,7 +92,7 @@ def test_canary_without_a_cluster(user, name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CANARIES)
-@pytest.mark.sampled(4)
+@pytest.mark.sampled(2)
 def test_probed_canary_with_a_cluster(user, monkeypatch, name):
     monkeypatch.setattr(proposing, "read_cluster", lambda _: ClusterFacts())
     objects = load(user, name)

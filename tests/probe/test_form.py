@@ -37,6 +37,7 @@ def declare(names):
 
 @pytest.mark.parametrize("stops_first", [False, True])
 @pytest.mark.parametrize("name", CHANGED)
+@pytest.mark.sampled(20)
 def test_change_fails_until_the_advised_line_is_written(name, stops_first):
     stable, candidate, names = CHANGED[name]
     result = probe_models(stable, candidate, 1, stops_first=stops_first)

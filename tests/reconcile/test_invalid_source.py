@@ -38,6 +38,7 @@ def test_a_bad_spec_keeps_its_last_state_and_others_go_on(world: World, bad: str
 
 
 @pytest.mark.parametrize("bad", BAD)
+@pytest.mark.sampled(3)
 def test_the_rollout_of_a_bad_spec_goes_on(world: World, bad: str) -> None:
     merged_gate(world)
     world.settle()

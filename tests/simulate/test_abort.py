@@ -45,7 +45,7 @@ WORKERS_FOUND = "chosen-workers-are-found"
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("shape", "proof", "stalled_folder"), SWEEPS)
-@pytest.mark.sampled(8)
+@pytest.mark.sampled(5)
 def test_abort_at_every_moment_breaks_no_invariant(shape, proof, stalled_folder):
     # The short suite takes every eighth moment, starting at another one in each sweep.
     first = SWEEPS.index((shape, proof, stalled_folder)) % 8

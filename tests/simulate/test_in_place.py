@@ -49,7 +49,7 @@ def test_in_place_rollout_completes() -> None:
 
 @pytest.mark.law
 @pytest.mark.parametrize("group", [name for name in FAULT_GROUPS if name != "routers"])
-@pytest.mark.sampled(4)
+@pytest.mark.sampled(2)
 def test_no_fault_breaks_an_invariant_of_a_graph_in_place(group: str) -> None:
     assert sample_findings("in-place", FAULT_GROUPS[group]) == []
 

@@ -66,6 +66,7 @@ def source(spec="", policy=PLAIN, new_spec=None, **roles):
         "plugin",
     ],
 )
+@pytest.mark.sampled(5)
 def test_a_rollout_ends_and_breaks_no_invariant(scenario, gates):
     run = run_simulation(scenario, Faults())
     merged = [row.merged_gate for row in run.timeline.rows if row.merged_gate]

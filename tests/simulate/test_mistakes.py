@@ -23,7 +23,7 @@ def running(world):
 
 @under_init
 @pytest.mark.parametrize("mistake", Mistake, ids=lambda mistake: mistake.name)
-@pytest.mark.sampled(7)
+@pytest.mark.sampled(3)
 def test_only_a_mistake_that_concerns_the_workload_holds_it(scenario, mistake):
     for moment in sweep.moments(scenario)[::-4] if LONG else sweep.with_traffic(scenario, 50)[:1]:
         offered = moment.snapshot.state.offered
@@ -35,6 +35,7 @@ def test_only_a_mistake_that_concerns_the_workload_holds_it(scenario, mistake):
 
 
 @pytest.mark.parametrize(("scenario", "load_minutes", "stride"), [("init", 120, 10), ("init-once", 15, 20)])
+@pytest.mark.sampled(1)
 def test_next_version_may_be_committed_at_any_moment(scenario, load_minutes, stride):
     for moment in sample(scenario, stride):
         world = sweep.commit_next_version(moment, load_minutes)

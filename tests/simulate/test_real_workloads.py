@@ -123,7 +123,7 @@ def test_finishes_and_aborts_while_its_planner_scales_up_and_down(name):
 
 @pytest.mark.parametrize("has_spare_replica", [False, True])
 @pytest.mark.parametrize("name", WORKLOADS if LONG else SAMPLE)
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_finishes_and_aborts(name, has_spare_replica):
     workload = WORKLOADS[name]
     files = propose_canary(workload, spare_gpus=0)

@@ -59,7 +59,7 @@ def test_three_graphs_have_pods_while_workers_follow_routers(policy: str) -> Non
 @pytest.mark.law
 @pytest.mark.parametrize("group", [name for name in FAULT_GROUPS if name != "hands"])
 @pytest.mark.parametrize("policy", slow_except(ROUTERS, "routers"))
-@pytest.mark.sampled(6)
+@pytest.mark.sampled(3)
 def test_no_fault_breaks_an_invariant_of_routers(policy: str, group: str) -> None:
     assert sample_findings(policy, FAULT_GROUPS[group]) == []
 

@@ -42,6 +42,7 @@ def candidate_shares(snapshots):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
+@pytest.mark.sampled(4)
 def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(name):
     result = run_simulation(source_of(name), Faults(), load_time=LOAD_TIME)
 
@@ -124,7 +125,7 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
 @pytest.mark.slow
 @pytest.mark.parametrize("group", ["consumers", "people", "facts", "pods"])
 @pytest.mark.parametrize(("name", "proof"), [("groups-without-surge", "Cluster"), ("one-frontend", "Manual")])
-@pytest.mark.sampled(4)
+@pytest.mark.sampled(2)
 def test_the_invariants_hold_under_faults(name, proof, group):
     faults = Faults.parse(FAULT_GROUPS[group])
 

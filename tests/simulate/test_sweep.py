@@ -25,7 +25,7 @@ def healthy_cases():
 
 
 @pytest.mark.parametrize(("shape", "terms"), list(healthy_cases()))
-@pytest.mark.sampled(10)
+@pytest.mark.sampled(5)
 def test_healthy_candidate_is_promoted(shape, terms):
     assert outcome(sweep_source(shape, terms)) == "promoted"
 
@@ -40,7 +40,7 @@ def test_healthy_candidate_is_promoted(shape, terms):
     ],
 )
 @pytest.mark.parametrize("shape", slow_except(SHAPES, "parallel-routed"))
-@pytest.mark.sampled(14)
+@pytest.mark.sampled(7)
 def test_candidates_own_health_decides_the_outcome(shape, fault, terms, expected):
     assert outcome(sweep_source(shape, terms), **{fault: 1}) == expected
 

@@ -68,7 +68,7 @@ def outgrow_the_cluster(policy, spare_gpus, replicas):
 
 @pytest.mark.parametrize("spare_gpus", [0, 1])
 @pytest.mark.parametrize("policy", POLICIES)
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_full_capacity_returns_while_a_larger_revision_waits(policy, spare_gpus):
     assert not outgrow_the_cluster(policy, spare_gpus, 4)
 

@@ -46,6 +46,7 @@ def as_case(path: Path):
 
 
 @pytest.mark.parametrize("path", [*map(as_case, DATA)])
+@pytest.mark.sampled(100)
 def test_no_object_of_a_real_file_is_lost(path: Path) -> None:
     documents = load(path.read_bytes(), Limits())
     items = [classify_document(document, path.name, ParseOptions(KINDS)) for document in documents]

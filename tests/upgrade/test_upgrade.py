@@ -148,7 +148,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     "cluster-postponed/update-postponed",
     "abort-ordered",
 )
-@pytest.mark.sampled(14)
+@pytest.mark.sampled(10)
 def test_the_rollout_reaches_its_end(snapshot, stage):
     phase = snapshot.name.partition("-")[0]
     for _ in range(80):

@@ -165,7 +165,7 @@ def played(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     )
 
 
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_an_example_goes_from_one_revision_to_the_next(played: CompletedExample) -> None:
     team, example = played.team, played.example
     assert played.steps == [*example.steps, "complete"]
@@ -178,7 +178,7 @@ def test_an_example_goes_from_one_revision_to_the_next(played: CompletedExample)
     assert all(workload["kind"] in commit_kinds for commit_kinds in kinds)
 
 
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_api_server_accepts_every_commit_of_an_example(played: CompletedExample, server: ApiServer) -> None:
     install_crds(server, KTHENA, DYNAMO, *ROUTES, *MODEL_ROUTES)
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "serving"}})

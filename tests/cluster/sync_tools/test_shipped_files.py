@@ -39,6 +39,7 @@ def test_deleting_the_sync_objects_deletes_nothing_that_runs(environment):
     assert environment.uids() == before
 
 
+@pytest.mark.sampled(1)
 def test_the_last_other_object_beside_a_routed_workload_is_pruned(environment):
     """Usually it is the route that the generated one replaces, and which would keep its traffic."""
     deploy(environment, **{"notes.yaml": config(), "policy.yaml": routed()})

@@ -122,6 +122,7 @@ def test_gates_that_wait_for_a_check_are_polled_in_turns(ground, tmp_path):
     assert polled[0] | polled[1] == commits
 
 
+@pytest.mark.sampled(1)
 def test_every_gate_gets_its_turn_in_a_job_that_keeps_no_cache(ground, tmp_path, monkeypatch):
     monkeypatch.setattr("gitops_rollout.forge.idle_gates._POLLED_CHANGED", 2)
     team = open_gates(ground, tmp_path, 14, evaluated=0)

@@ -9,7 +9,7 @@ import pytest
 from tests.bench.measuring import image_environment
 from tests.drawn import LONG
 
-PASSES = 1_000 if LONG else 400
+PASSES = 1_000
 SCRIPT = """
 import itertools, pathlib, sys
 from gitops_rollout.output import lineage
@@ -21,6 +21,7 @@ for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), int(sys.a
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(not LONG, reason="part of the long suite")
 @pytest.mark.timeout(1800)
 def test_memory_does_not_grow_with_more_passes(tmp_path: Path) -> None:
     # A process of its own: this one collects garbage rarely, and reuses memory that other tests have freed.

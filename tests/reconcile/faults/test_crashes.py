@@ -12,7 +12,7 @@ from tests.reconcile.support.world import World
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
-@pytest.mark.sampled(6)
+@pytest.mark.sampled(4)
 def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

@@ -30,6 +30,7 @@ KILL_POINTS = {
 
 
 @pytest.mark.parametrize("moment", KILL_POINTS)
+@pytest.mark.sampled(2)
 def test_a_process_that_is_killed_is_finished_by_the_next(world: World, moment: str) -> None:
     two_changes(world)
     world.keep()

@@ -42,7 +42,7 @@ FULL_CLUSTERS = {"no-surge": (NO_SURGE, 3), "downtime": (DOWNTIME, 1)}
     "scenario",
     ["init", "init-once", *FULL_CLUSTERS, *(ALL_SCENARIO_NAMES if LONG else ("routed-main", "in-place"))],
 )
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
     coverage = Coverage()
     # These two have many gates before their first candidate, and a run may end without any.

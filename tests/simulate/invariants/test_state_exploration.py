@@ -116,13 +116,13 @@ LARGE = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("world", LARGE.values(), ids=list(LARGE))
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_first_states_with_blind_merges_break_no_invariant(world: SmallScenario, explored: Search) -> None:
     assert explored(world, 2_000 if LONG else SAMPLE, spread=not LONG).findings == []
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in SMALL if name not in TINY])
-@pytest.mark.sampled(2)
+@pytest.mark.sampled(1)
 def test_a_sample_of_states_breaks_no_invariant(name: str, explored: Search) -> None:
     assert explored(SMALL[name], SAMPLE, spread=True).findings == []

@@ -110,7 +110,7 @@ def test_now_is_refused_where_a_parallel_candidate_has_to_drain_first():
 
 
 @pytest.mark.parametrize("shape", slow_except(SHAPES, "groups-routed", "new-graph-routed"))
-@pytest.mark.sampled(7)
+@pytest.mark.sampled(4)
 def test_now_restores_the_previous_stable_under_every_strategy(shape):
     play = prepare_simulation(sweep_source(shape, "bare"), Faults())
     list(play._calm())

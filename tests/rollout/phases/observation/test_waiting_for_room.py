@@ -144,7 +144,7 @@ def test_the_approval_covers_no_other_policy_or_commit(change, hours):
     ("capacity", "replicas", "free", "limit"),
     [(None, 4, 2, None), (None, 3, 4, 2), (SURGE_ONE, 3, 1, None), (SURGE_ONE, 3, 2, None), (None, 1, 1, 2)],
 )
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_competing_rollouts_all_finish_on_their_first_approval(capacity, replicas, free, limit):
     pool = Pool(free, max_concurrent=limit, load=timedelta(minutes=20))
     workloads = [pool.add(capacity, replicas) for _ in range(3)]

@@ -130,6 +130,7 @@ def test_a_renamed_worker_finishes_within_the_limit(capacity):
 
 @pytest.mark.parametrize("count", [2, 3, 8])
 @pytest.mark.parametrize("split", [(3, 1, 0), (2, 2, 50), (1, 3, 100), (0, 3, 100)])
+@pytest.mark.sampled(6)
 def test_scaling_without_surge_keeps_the_limit(split, count):
     stage = offered(NO_SURGE).until(*split)
     stage.source(graph(NEW, {"Frontend": 1, "Decode": count})).settle()
