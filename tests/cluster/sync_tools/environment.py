@@ -133,7 +133,8 @@ def open_environment(tool, folder):
         try:
             yield environment
         finally:
-            _remove_sync_objects(tool)
+            with tool.paused:  # a sync in progress could create further sync objects
+                _remove_sync_objects(tool)
 
 
 def _remove_sync_objects(tool):

@@ -11,9 +11,9 @@ collector, so enter `server.collecting` after `run_sync_tool`, which installs th
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from threading import Event, Thread
+from threading import Event, Lock, Thread
 from typing import Any
 
 from tests.servers.api_server import ApiServer, wait_until
@@ -31,6 +31,8 @@ class SyncTool:
     name: str
     real: bool
     objects: Objects
+    paused: Lock = field(default_factory=Lock)
+    """While a test holds this lock, a stand-in has no sync in progress."""
 
     @property
     def namespace(self) -> str:
@@ -98,7 +100,12 @@ def run_sync_tool(
             stack.enter_context(real_controllers.run_controllers(name, server, home, authority))
         else:
             stand_in = module.StandIn(tool.objects, Repositories(home, authority))
-            stack.enter_context(repeating(stand_in.tick, tick_seconds))
+
+            def tick() -> None:
+                with tool.paused:
+                    stand_in.tick()
+
+            stack.enter_context(repeating(tick, tick_seconds))
         if poll_seconds is not None:
             stack.enter_context(repeating(tool.refresh, poll_seconds))
         yield tool
