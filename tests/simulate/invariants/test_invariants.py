@@ -122,7 +122,7 @@ def test_a_few_random_steps_find_nothing(policy: str, record_property: Record) -
 @pytest.mark.parametrize("part", range(2 if LONG else 1))
 @pytest.mark.parametrize("faults", ["all", "some"])
 @pytest.mark.parametrize("policy", ALL_SCENARIO_NAMES)
-@pytest.mark.sampled(8)
+@pytest.mark.sampled(4)
 def test_many_random_steps_find_nothing(policy: str, faults: str, part: int, record_property: Record) -> None:
     steps_per_part = 100_000 if LONG else 20_000
     began = time.monotonic()

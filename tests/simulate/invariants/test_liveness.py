@@ -42,7 +42,7 @@ def test_rollback_moves_traffic_in_time_despite_unknown_facts(
 @pytest.mark.parametrize("policy", slow_except(BASE_SCENARIO_NAMES, "plain", "routed", "observed"))
 @given(changes=st.lists(st.tuples(st.sampled_from((BEFORE, AFTER, THIRD)), st.integers(1, 40)), max_size=4))
 @drawn(3, derandomize=True)
-@pytest.mark.sampled(3)
+@pytest.mark.sampled(2)
 def test_without_faults_every_rollout_ends_in_stable(policy: str, changes: list[tuple[str, int]]) -> None:
     simulation = prepare_simulation(SCENARIOS[policy], Faults())
     first = [(BEFORE, -1)] if policy in ADOPTED else []

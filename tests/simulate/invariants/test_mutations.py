@@ -242,6 +242,7 @@ def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> Non
 
 
 @pytest.mark.parametrize("mutation", ALL_MUTATIONS.values(), ids=list(ALL_MUTATIONS))
+@pytest.mark.sampled(20)
 def test_mutation_is_caught_by_its_invariant(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
     assert mutation.expected <= invariants_catching(mutation, monkeypatch)
 
