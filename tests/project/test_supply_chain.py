@@ -35,8 +35,9 @@ def normalize_name(name: str) -> str:
 def image_dependencies() -> set[str]:
     """Return the image's transitive dependencies, according to the metadata of the installed packages."""
     project = PROJECT["project"]
-    pending = [*project["dependencies"], *project["optional-dependencies"]["image"]]
-    names: set[str] = set()
+    pending = [*project["dependencies"]]
+    # The build backend has no dependencies, and is not installed here from Python 3.12 on.
+    names = {Requirement(line).name for line in project["optional-dependencies"]["image"]}
     while pending:
         requirement = Requirement(pending.pop())
         extras = [{"extra": name} for name in ("", *requirement.extras)]

@@ -31,6 +31,8 @@ def release(request):
 @pytest.fixture(scope="module")
 def run_old(release, tmp_path_factory):
     """Run a command of an earlier release, which is unpacked from this project's history."""
+    if release == "f067b3e" and sys.version_info >= (3, 12):
+        pytest.skip("that release cannot read its settings from Python 3.12 on")
     folder = unpack_release(release, tmp_path_factory.mktemp(release))
 
     def run(team, *arguments):
@@ -45,7 +47,6 @@ def run_old(release, tmp_path_factory):
 
 
 @pytest.mark.parametrize("policy", ["soak: 0s", "strategy: Parallel, renames: Accepted"])
-@pytest.mark.sampled(len(FORMATS))
 def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run_old, policy, tmp_path):
     team = create_team(tmp_path)
     team.configure("name: default")

@@ -3,7 +3,6 @@
 import json
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from itertools import count
 
 import yaml
 
@@ -21,19 +20,19 @@ class MemoryCluster:
     """Objects by plural and name, in one namespace. It serves both the pipeline and `KthenaPlayer`."""
 
     objects: dict = field(default_factory=dict)
-    versions: count = field(default_factory=lambda: count(1))
+    last_version: int = 0
     requests: list = field(default_factory=list)
     reachable: bool = True
 
     def write(self, plural, value):
         """Create or replace an object. As in Kubernetes, writing the same content changes no version."""
         key = plural, value["metadata"]["name"]
-        old = self.objects.get(key, {"metadata": {"uid": f"uid-{next(self.versions)}", "generation": 0}})
+        old = self.objects.get(key, {"metadata": {"uid": f"uid-{self._next_version()}", "generation": 0}})
         metadata = {**old["metadata"], "namespace": "serving", **value["metadata"]}
         metadata["generation"] += old.get("spec") != value.get("spec")
         new = {**old, **value, "metadata": metadata}
         if new != old:
-            metadata["resourceVersion"] = str(next(self.versions))
+            metadata["resourceVersion"] = str(self._next_version())
         self.objects[key] = json.loads(json.dumps(new))
 
     def ask(self, method, path, body=None, _content_type=""):
@@ -66,6 +65,10 @@ class MemoryCluster:
 
     def close(self):
         pass
+
+    def _next_version(self):
+        self.last_version += 1
+        return self.last_version
 
     def _read(self, kind):
         self.requests.append(kind)
