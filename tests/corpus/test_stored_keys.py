@@ -8,15 +8,20 @@ from gitops_rollout.rollout.state.model import FORMAT
 from tests.corpus.bundles import FOLDER
 from tests.corpus.stored_keys import list_keys
 
-RELEASED = {3: "c88c77a08eff10a4", 4: "1132bcf1ab5180ba"}
+RELEASED = {3: "c88c77a08eff10a4", 4: "1132bcf1ab5180ba", 5: "6a2399e8f22ea3fb"}
 """The start of the SHA-256 of each released format's `keys.txt`."""
 
 
 def test_stored_keys_are_those_of_the_format():
     recorded = (FOLDER / f"format-{FORMAT}" / "keys.txt").read_text(encoding="utf-8").splitlines()
+    remedy = (
+        f"Format {FORMAT} is released, so raise FORMAT to {FORMAT + 1}"
+        if FORMAT in RELEASED
+        else f"Format {FORMAT} is not released yet, so write its corpus again"
+    )
     assert list_keys() == recorded, (
         "An earlier release would take the rollout file for damaged, and undo its last step or abort. "
-        "Raise FORMAT; tests/upgrade/README.md has the steps."
+        f"{remedy}; tests/upgrade/README.md has the steps."
     )
 
 
