@@ -41,6 +41,7 @@ PLURALS = {
     "ModelRoute": "modelroutes",
     "ModelServer": "modelservers",
     "ModelServing": "modelservings",
+    "NetworkPolicy": "networkpolicies",
     "ReferenceGrant": "referencegrants",
     "Service": "services",
     "ServiceAccount": "serviceaccounts",

@@ -3,6 +3,7 @@
 import json
 import re
 from contextlib import ExitStack, contextmanager
+from functools import partial
 
 import yaml
 
@@ -23,21 +24,24 @@ from tests.servers.crds import (
 )
 from tests.servers.deployments import DeploymentPlayer
 from tests.servers.dynamo import DynamoPlayer
-from tests.servers.engine import Engines
+from tests.servers.engine import Engine, Engines
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 from tests.servers.kthena_router import KthenaRouterPlayer
 from tests.servers.planner import Scalers
-from tests.upgrade.scenarios import SCENARIOS
+from tests.upgrade.scenarios import SCENARIOS, UPDATE_IMAGE
 
 COLLECTIONS = {
     "modelservings": "apis/workload.serving.volcano.sh/v1alpha1",
     "dynamographdeployments": "apis/nvidia.com/v1beta1",
     "httproutes": "apis/gateway.networking.k8s.io/v1",
+    "inferencepools": "apis/inference.networking.k8s.io/v1",
     "modelroutes": "apis/networking.serving.volcano.sh/v1alpha1",
     "modelservers": "apis/networking.serving.volcano.sh/v1alpha1",
     "controllerrevisions": "apis/apps/v1",
     "deployments": "apis/apps/v1",
     "horizontalpodautoscalers": "apis/autoscaling/v2",
+    "networkpolicies": "apis/networking.k8s.io/v1",
+    "configmaps": "api/v1",
     "services": "api/v1",
     "pods": "api/v1",
 }
@@ -71,13 +75,19 @@ def connect(stage, server, metrics_url):
     stage.server = server
     stage.players = _create_players(stage, dynamo)
     if SCENARIOS[namespace].is_probed:
-        stage.engines = Engines(server, namespace)
+        stage.engines = Engines(server, namespace, partial(_create_engine, SCENARIOS[namespace]))
     with ExitStack() as stack:
         if dynamo is Dynamo.PROPOSAL:
             stack.enter_context(graph_crd_with_partitions(server))
         empty_namespace(server, namespace)
         stack.callback(empty_namespace, server, namespace)
         yield
+
+
+def _create_engine(scenario, image):
+    if scenario.changes_answers and image == UPDATE_IMAGE:
+        return Engine(confidence=lambda: 0.2)
+    return Engine()
 
 
 def _create_players(stage, dynamo):

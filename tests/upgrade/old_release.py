@@ -1,11 +1,12 @@
 """Run passes of the release in PYTHONPATH: one JSON request per input line, one JSON summary per output line.
 
-Except for probes, this script uses only what every recorded release has.
+Except for probes and forced aborts, this script uses only what every recorded release has.
 """
 
 import json
 import os
 import sys
+from dataclasses import replace
 from datetime import datetime
 
 from gitops_rollout.api.settings_document import read_settings
@@ -28,7 +29,8 @@ def run_pass(request):
         report = run_single_pass(settings, settings.pipelines[0], lambda runner: runner.run_pass(now))
     with opened(settings, settings.pipelines[0]) as pipeline:
         aborted = pipeline.preview(now).workloads if request["abort"] else ()
-        report = report or pipeline.once(now, {workload.key: Order.ABORT for workload in aborted})
+        abort = replace(Order.ABORT, force=True) if request.get("force") else Order.ABORT
+        report = report or pipeline.once(now, {workload.key: abort for workload in aborted})
         assert not report.refused, report
         (workload,) = report.workloads or pipeline.preview(now).workloads
     return {

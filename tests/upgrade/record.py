@@ -17,10 +17,8 @@ from tests.servers import api_server, dynamo
 from tests.servers.planner import Scalers
 from tests.upgrade.cluster import connect, converge, serve_metrics
 from tests.upgrade.recordings import RELEASES, create_stage
-from tests.upgrade.scenarios import SCENARIOS
+from tests.upgrade.scenarios import SCENARIOS, UPDATE_IMAGE, Scenario
 from tests.upgrade.unpacking import start_passes
-
-UPDATE_IMAGE = "registry.example.com/vllm:0.10.98"
 
 
 @dataclass
@@ -29,6 +27,7 @@ class Recorder:
 
     stage: Stage
     release: subprocess.Popen
+    scenario: Scenario
     snapshots: dict = field(default_factory=dict)
 
     def run_pass(self, *, abort=False):
@@ -36,8 +35,9 @@ class Recorder:
         self.stage.now += timedelta(seconds=15)
         request = {"settings": self.stage.settings, "now": self.stage.now.isoformat(), "abort": abort}
         engines = self.stage.engines
+        request |= {"probes": bool(engines), "force": self.scenario.forces_abort}
         with engines.answering() if engines else nullcontext():
-            print(json.dumps(request | {"probes": bool(engines)}), file=self.release.stdin, flush=True)
+            print(json.dumps(request), file=self.release.stdin, flush=True)
             return json.loads(self.release.stdout.readline())
 
     def save(self, name):
@@ -46,10 +46,19 @@ class Recorder:
         branches = {"source": gitrepo.head(team.source), "output": gitrepo.branches(team.output)}
         return self.snapshots.setdefault(name, {"name": name, "now": self.stage.now.isoformat(), **branches})
 
+    def save_awaited_keys(self):
+        for key in self.scenario.awaited_keys:
+            output = self.stage.team.output
+            (path,) = (path for path in gitrepo.paths(output) if path.endswith("/rollout.yaml"))
+            if f" {key}:" in gitrepo.read(output, "main", path):
+                self.save(f"update-{key}")
+
     def advance(self, phase, merges=None):
         """Merge gates until the workload is at rest, or so many times. Save each gate and the first soak."""
         for _ in range(90):
             result = self.run_pass()
+            if phase == "update":
+                self.save_awaited_keys()
             if result["wrote"]:
                 continue
             if result["done"]:
@@ -95,25 +104,37 @@ class Recorder:
         unschedulable.clear()
         self.stage.now += timedelta(hours=2)
 
-    def play(self, files, scenario):
+    def commit(self, files, patch):
+        tag = re.compile(r"(image: \S+:\d+\.\d+\.)\d+")
+        self.stage.team.commit({name: tag.sub(rf"\g<1>{patch}", text) for name, text in files.items()})
+
+    def update_at_zero_replicas(self, files):
+        stopped = {name: re.sub(r"replicas: \d+", "replicas: 0", text) for name, text in files.items()}
+        self.commit(stopped, 97)
+        self.advance("scaled")
+        self.commit(stopped, 98)
+        while self.run_pass()["wrote"]:
+            pass
+        self.save("update-asleep")
+
+    def play(self, files):
         """Publish the files, roll out the tag x.y.98, then abort the tag x.y.99 half way."""
-
-        def commit_tag(patch):
-            tag = re.compile(r"(image: \S+:\d+\.\d+\.)\d+")
-            self.stage.team.commit({name: tag.sub(rf"\g<1>{patch}", text) for name, text in files.items()})
-
-        commit_tag(97)
+        scenario = self.scenario
+        self.commit(files, 97)
         self.advance("first")
         if scenario.planned_workers:
             Scalers(self.stage.server, self.stage.namespace).plan("chat", "Worker", scenario.planned_workers)
             self.advance("scaled")
-        commit_tag(98)
+        if scenario.sleeps:
+            self.update_at_zero_replicas(files)
+        files = replace_text(files, scenario.edited)
+        self.commit(files, 98)
         self.stage.merged.clear()
         if scenario.lacks_room:
             self.wait_for_room()
         self.advance("update")
         if "update-stuck" not in self.snapshots:
-            commit_tag(99)
+            self.commit(files, 99)
             self.advance("abort", merges=max(1, len(self.stage.merged) // 2))
             self.run_pass(abort=True)
             self.save("abort-ordered")
@@ -135,12 +156,17 @@ class Recorder:
         path.with_suffix(".jsonl").write_text("".join(lines), encoding="utf-8")
 
 
+def replace_text(files, replacements):
+    for old, new in replacements.items():
+        files = {name: text.replace(old, new) for name, text in files.items()}
+    return files
+
+
 def read_specs(checkout, scenario, namespace):
     paths = (checkout / "examples" / scenario.example / "specs").iterdir() if scenario.example else ()
     files = {path.name: path.read_text(encoding="utf-8") for path in paths}
     files |= {name: files.get(name, "") + text for name, text in scenario.appended.items()}
-    for old, new in scenario.replaced.items():
-        files = {name: text.replace(old, new) for name, text in files.items()}
+    files = replace_text(files, scenario.replaced)
     return {name: re.sub(r"namespace: \w+", f"namespace: {namespace}", text) for name, text in files.items()}
 
 
@@ -156,8 +182,8 @@ def record(checkout, name):
         if SCENARIOS[name].cluster:
             server = stack.enter_context(api_server.serve(temporary()))
             stack.enter_context(connect(stage, server, stack.enter_context(serve_metrics(temporary()))))
-        recorder = Recorder(stage, stack.enter_context(start_passes(checkout)))
-        recorder.play(read_specs(checkout, SCENARIOS[name], stage.namespace), SCENARIOS[name])
+        recorder = Recorder(stage, stack.enter_context(start_passes(checkout)), SCENARIOS[name])
+        recorder.play(read_specs(checkout, SCENARIOS[name], stage.namespace))
         recorder.write(RELEASES / checkout.name / name)
         print(name, *recorder.snapshots)
 

@@ -81,3 +81,13 @@ def published_specs(stage, commit="main"):
         texts[path] = f"{texts.get(path, '')}{text}\n"
     objects = {path: yaml.load(text, yaml.CSafeLoader) for path, text in texts.items()}
     return {path: value["spec"] for path, value in objects.items() if "spec" in value}
+
+
+def other_objects(stage, commit="main"):
+    """Return the published objects that belong to no workload, such as Services, by path."""
+    paths = gitrepo.git(stage.team.output, "ls-tree", "-r", "--name-only", commit).splitlines()
+    return {
+        path: yaml.load(gitrepo.git(stage.team.output, "show", f"{commit}:{path}"), yaml.CSafeLoader)
+        for path in paths
+        if "/_others/" in path or "/_services/" in path
+    }

@@ -31,6 +31,7 @@ SHARED_LABEL = {
 }
 DEFAULT_ROLES = "    multinode: {nodeCount: 2}\n    roles: [{name: leader}, {name: worker}]\n"
 IMAGE = "registry.example.com/vllm:0.10.1"
+UPDATE_IMAGE = "registry.example.com/vllm:0.10.98"
 PROBE = "  checks: [{preset: probe, onFailure: Rollback}]\n"
 PLANNER = f"""\
   - name: Planner
@@ -38,6 +39,25 @@ PLANNER = f"""\
     replicas: 1
     podTemplate: {{spec: {{containers: [{{name: main, image: {IMAGE} }}]}}}}
 """
+FULL_PROBE = """\
+  soak: Auto
+  checks: [{preset: probe, onFailure: Rollback, compareAnswers: true, loadTest: true}]
+"""
+LOAD_BALANCER = {"type": "LoadBalancer", "loadBalancerClass": "service.k8s.aws/nlb"}
+CONFIG_AND_POLICY = """\
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: chat, namespace: serving}
+data: {old-key: example}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: chat, namespace: serving}
+spec:
+  podSelector: {matchLabels: {app: chat}}
+  ingress: [{ports: [{port: 8000}]}]
+"""
+KEY_VARIABLE = {"name": "MODE", "valueFrom": {"configMapKeyRef": {"name": "chat", "key": "old-key"}}}
 
 
 @dataclass(frozen=True)
@@ -54,11 +74,20 @@ class Scenario:
     is_probed: bool = False
     planned_workers: int = 0
     """The number of workers that a planner sets before the update."""
+    edited: dict[str, str] = field(default_factory=dict)
+    """Text that the update replaces, besides the image's tag."""
+    changes_answers: bool = False
+    """Whether the update's engine has other token probabilities than stable's."""
+    sleeps: bool = False
+    """Whether the update is committed at zero replicas, and scaled up afterwards."""
+    forces_abort: bool = False
+    awaited_keys: tuple[str, ...] = ()
+    """Short-lived keys of the stored state. Each gets a snapshot when the update first stores it."""
 
 
-def deployment_files(replicas, steps, policy):
+def deployment_files(replicas, steps, policy, **container):
     value = deployment(
-        IMAGE, replicas=replicas, readinessProbe={"httpGet": {"path": "/health", "port": 8000}}
+        IMAGE, replicas=replicas, readinessProbe={"httpGet": {"path": "/health", "port": 8000}}, **container
     )
     return {
         "chat.yaml": dump(value),
@@ -138,6 +167,42 @@ SCENARIOS = {
         appended=deployment_files(1, ["100%"], f"  soak: 10m\n{DOWNTIME}{PROBE}"),
         cluster=True,
         is_probed=True,
+    ),
+    "cluster-deployment-recreate": Scenario(
+        appended=deployment_files(
+            1, ["100%"], FULL_PROBE, command=["vllm", "serve", "chat"], args=["--max-model-len=8192"]
+        ),
+        replaced={"  renames: Accepted\n": "", "  route: Service/chat\n": "", "Parallel": "Recreate"},
+        edited={"len=8192": "len=4096"},
+        cluster=True,
+        is_probed=True,
+        changes_answers=True,
+    ),
+    "cluster-deployment-balanced": Scenario(
+        appended=deployment_files(2, ["50%", "100%"], FULL_PROBE)
+        | {"service.yaml": service({"app": "chat"}, **LOAD_BALANCER)},
+        replaced={"loadTest: true": "loadTest: true, contextLength: 2048, answerChanges: [cpuOffload]"},
+        cluster=True,
+        is_probed=True,
+        forces_abort=True,
+        awaited_keys=("joining",),
+    ),
+    "cluster-deployment-edits": Scenario(
+        appended=deployment_files(2, ["100%"], QUERY, env=[KEY_VARIABLE])
+        | {"others.yaml": CONFIG_AND_POLICY},
+        edited={"8000": "8080", "old-key": "new-key"},
+        cluster=True,
+    ),
+    "cluster-deployment-asleep": Scenario(
+        appended=deployment_files(2, ["50%", "100%"], QUERY), cluster=True, sleeps=True
+    ),
+    "cluster-rounds": Scenario(
+        "05-canary-by-requests",
+        {"rollout.yaml": f"  proof: Cluster\n{QUERY}"},
+        MAIN,
+        cluster=True,
+        replaced={"  - {name: canary": "  # ", "  - {name: tenth": "  # "},
+        awaited_keys=("goal",),
     ),
     "cluster-once": Scenario(**on_kthena_router("once", "  gate: Once\n", 4)),
     "cluster-postponed": Scenario(

@@ -14,7 +14,15 @@ from tests.upgrade.recordings import RELEASES
 from tests.upgrade.unpacking import unpack_release
 
 pytestmark = pytest.mark.slow
-FORMATS = {"19c8bc9": 1, "f067b3e": 1, "8ccefc7": 1, "ec34d12": 2, "a3b91c9b": 3, "f2e99fd0": 4}
+FORMATS = {
+    "19c8bc9": 1,
+    "f067b3e": 1,
+    "8ccefc7": 1,
+    "ec34d12": 2,
+    "a3b91c9b": 3,
+    "f2e99fd0": 4,
+    "813d08dd": 5,
+}
 POLICY = """
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout

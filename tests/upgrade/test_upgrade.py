@@ -9,12 +9,13 @@ from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.reconcile.support.world import codes
 from tests.upgrade.cluster import connect, converge, replay, serve_metrics
-from tests.upgrade.recordings import published_specs, restore
+from tests.upgrade.recordings import other_objects, published_specs, restore
 from tests.upgrade.scenarios import SCENARIOS
-from tests.upgrade.snapshots import SNAPSHOTS, with_short_rule_names
+from tests.upgrade.snapshots import BY_NAME, SNAPSHOTS, with_short_rule_names
 
 GATES = [snapshot for snapshot in SNAPSHOTS if snapshot.merged]
 WITHOUT_ADDRESSES = ("19c8bc9", "f067b3e", "8ccefc7", "ec34d12", "a3b91c9b")
+WITHOUT_DEFERRED_EDITS = (*WITHOUT_ADDRESSES, "f2e99fd0")
 
 
 def select(snapshots, *names):
@@ -97,7 +98,7 @@ def pod_templates(specs):
     }
 
 
-AWAITING_PODS = ("update-pending", "update-withdrawing", "abort-ordered")
+AWAITING_PODS = ("update-pending", "update-withdrawing", "update-goal", "abort-ordered")
 """The replayed cluster has room and settles before the first pass, which therefore takes the next step."""
 
 
@@ -105,12 +106,14 @@ AWAITING_PODS = ("update-pending", "update-withdrawing", "abort-ordered")
 @pytest.mark.sampled(24)
 def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     before = expected_specs(snapshot, stage, "main")
+    others = other_objects(stage)
     run_pass(stage)
     after = published_specs(stage)
     if SCENARIOS[snapshot.scenario].cluster and snapshot.name in AWAITING_PODS:
         assert set() < pod_templates(after) <= pod_templates(before)
     else:
         assert after == before
+        assert snapshot.release in WITHOUT_DEFERRED_EDITS or other_objects(stage) == others
 
 
 @pytest.mark.parametrize("merged_before_upgrade", [False, True], ids=["open", "merged"])
@@ -137,20 +140,7 @@ def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merg
     assert gitrepo.branches(stage.team.output).get(gate) != snapshot.output[gate]
 
 
-@select(
-    SNAPSHOTS,
-    "update-soaking",
-    "cluster-once/update-gate-half",
-    "plain-init/update-draining",
-    "downtime/update-gate-all-traffic",
-    "cluster-deployment-downtime/update-gate-100pct",
-    "cluster-downtime/update-withdrawing",
-    "cluster-postponed/update-postponed",
-    "abort-ordered",
-)
-@pytest.mark.sampled(10)
-def test_the_rollout_reaches_its_end(snapshot, stage):
-    phase = snapshot.name.partition("-")[0]
+def run_to_end(stage):
     for _ in range(80):
         workload = run_pass(stage)
         if (
@@ -162,6 +152,33 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
             stage.merge()
         elif not workload.change_summary:
             stage.now = workload.gate_from or stage.now + timedelta(minutes=3)
+    return workload
+
+
+@select(
+    SNAPSHOTS,
+    "update-soaking",
+    "cluster-once/update-gate-half",
+    "plain-init/update-draining",
+    "downtime/update-gate-all-traffic",
+    "cluster-deployment-downtime/update-gate-100pct",
+    "cluster-downtime/update-withdrawing",
+    "cluster-postponed/update-postponed",
+    "cluster-deployment-recreate/update-gate-100pct",
+    "update-asleep",
+    "update-goal",
+    "update-joining",
+    "abort-ordered",
+)
+@pytest.mark.sampled(10)
+def test_the_rollout_reaches_its_end(snapshot, stage):
+    phase = snapshot.name.partition("-")[0]
+    end = BY_NAME.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest")
+    if snapshot.name == "update-asleep":  # the rollout waits for the commit that scales up
+        run_pass(stage)
+        assert stage.gates() == []
+        gitrepo.point(stage.team.source, "main", end.source)
+    workload = run_to_end(stage)
     assert status_of(workload).reason == ("Aborted" if phase == "abort" else "Stable"), status_of(
         workload
     ).message
@@ -175,9 +192,10 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
         if workload.state.orphans:  # the stopped object stays until the next merge
             (path,) = (path for path in final if path.endswith("/modelserving.yaml"))
             assert final.pop(path)["replicas"] == 0
-    recorded = {str(other): other for other in SNAPSHOTS}
-    if end := recorded.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest"):
+    if end:
         assert final == expected_specs(snapshot, stage, end.output["main"])
+        if snapshot.release not in WITHOUT_DEFERRED_EDITS:
+            assert other_objects(stage) == other_objects(stage, end.output["main"])
     else:  # the recording ends at the first drain
         running = pod_templates(published_specs(stage, snapshot.merged or snapshot.output["main"]))
         assert pod_templates(final) == {template for template in running if ".98" in template}
