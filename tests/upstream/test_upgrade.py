@@ -16,7 +16,7 @@ from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.service_clients import calling, only
 
-RELEASE = "f2e99fd0"
+RELEASE = "813d08dd"
 POLICY = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout
