@@ -6,7 +6,7 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 test: WORKERS ?= $(shell expr $(CORES) + 1)
 test-pure: WORKERS ?= $(CORES)
 # Each of these starts servers of its own, so memory is the limit.
-test-slow: WORKERS ?= 3
+test-ci test-slow test-changed ci-rank: WORKERS ?= 3
 # Tests use fixed seeds. SEED=fresh draws a new one, and SEED=NUMBER repeats that run.
 ifeq ($(SEED),fresh)
 override SEED := $(shell $(PYTHON) -c 'import random; print(random.randrange(1, 2**32))')
@@ -22,14 +22,20 @@ INSTALLED := $(VENV)/.installed
 RUNTIME := $(VENV)-demo
 # The tools that lock, list and audit our dependencies have their own environment and pins.
 TOOLS := $(VENV)-tools
+# The ranking records branches with `sys.monitoring`, which needs a newer Python.
+RANK := $(VENV)-rank
+RANK_PYTHON ?= python3.14
 SECONDS := 60
-# With 1, `test-slow` repeats the property tests, and runs every case where 0 runs a sample.
+# With 1, `test-slow` runs every property test, and all simulations and matrices at their full size.
 LONG ?= 1
-# Limits `test-slow`, `test-vllm` or `test-node` to some folders or files.
+# Limits `test-ci`, `test-slow`, `ci-rank`, `test-vllm` or `test-node` to some folders or files.
 TESTS :=
+# Limits `test-slow` to one part, such as 2/8.
+SHARD :=
 # The file that gets each test's duration.
 DURATIONS = .durations/$@.tsv
-SLOW := slow or real or integration
+MEASUREMENTS = .durations/$@
+SLOW := slow or real
 PURE := api documents semantics timeline kinds revision traffic rollout passthrough
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' gitops_rollout/__init__.py)
 IMAGE ?= gitops-rollout
@@ -37,6 +43,7 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 
 .DEFAULT_GOAL := help
 .PHONY: help demo trial check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
+.PHONY: test-ci test-changed test-image test-release ci-rank
 .PHONY: test-vllm test-node test-upstream compare prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 .PHONY: apt-update check-tag dist image publish
 
@@ -46,7 +53,12 @@ help:
 	@echo "make test         run the checks and the fast tests; needs only Python, git and make; options: WORKERS=4, SEED=fresh"
 	@echo "make test-pure    run only the fast tests of the planner and the other pure packages"
 	@echo "make check        run ruff, mypy and the import contracts"
-	@echo "make test-slow    run the integration tests, the long tests and those that use real servers"
+	@echo "make test-ci      run the long tests that tests/ci.tsv lists; option: RECORD=1 updates their CPU seconds"
+	@echo "make test-changed run the long tests of the packages that have changed SINCE=COMMIT"
+	@echo "make test-slow    run all long tests; takes hours; options: TESTS=FOLDER, SHARD=2/8, LONG=0"
+	@echo "make test-release run the whole long suite: test-slow, test-image, test-oldest and the canary"
+	@echo "make test-image   build the image from the Dockerfile and run a pass in it; needs root"
+	@echo "make ci-rank      measure the tests, and choose the ranked ones of tests/ci.tsv again; needs Python 3.14"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
@@ -89,17 +101,53 @@ check: $(INSTALLED)
 # Without kubectl, kustomize and helm, the tests that need them are skipped.
 test: check
 	@$(BIN)/python -m tests.programs kubectl kustomize helm || true
-	$(BIN)/pytest -n $(WORKERS) --dist loadfile -m "not ($(SLOW))" --fast-files --record-durations=$(DURATIONS)
-	@echo "Left out: the long tests and those with real servers. Run: make programs prometheus browser test-slow LONG=0"
+	$(BIN)/pytest -n $(WORKERS) --dist loadfile --fast --record-durations=$(DURATIONS)
+	@echo "Left out: the long tests and those with real servers. For those of CI, run: make programs prometheus browser test-ci"
 	@echo "CONTRIBUTING.md lists the tests with real controllers and engines."
 
 test-pure: $(INSTALLED)
 	$(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
 
 # The workers keep every core busy, so more threads in their API servers only add switching.
+test-ci test-slow test-changed ci-rank: export GOMAXPROCS := 1
+
+test-ci: $(INSTALLED)
+	@rm -rf $(MEASUREMENTS)
+	$(BIN)/pytest -n $(WORKERS) --dist worksteal --listed=tests/ci.tsv --record-durations=$(DURATIONS) \
+		$(if $(filter 1,$(RECORD)),--measure=$(MEASUREMENTS)) $(TESTS)
+	$(if $(filter 1,$(RECORD)),$(BIN)/python -m tests.selection update $(MEASUREMENTS))
+
+RUN_LONG_TESTS = GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal --record-durations=$(DURATIONS) \
+	-m "$(SLOW)$(if $(filter 1,$(LONG)), or law)" $(if $(SHARD),--shard=$(SHARD))
+
 test-slow: $(INSTALLED)
-	GOMAXPROCS=1 GITOPS_ROLLOUT_LONG=$(LONG) $(BIN)/pytest -n $(WORKERS) --dist worksteal -m "$(SLOW)$(if $(filter 1,$(LONG)), or law)" \
-		--record-durations=$(DURATIONS) $(TESTS)
+	$(RUN_LONG_TESTS) $(TESTS)
+
+# pytest exits with 5 if the changed tests are all fast ones.
+test-changed: $(INSTALLED)
+	@tests=$$($(BIN)/python -m tests.selection changed '$(SINCE)') || exit; \
+	[ -n "$$tests" ] || { echo "No test is affected."; exit 0; }; \
+	echo "Testing $$tests"; \
+	$(RUN_LONG_TESTS) $$tests || [ $$? -eq 5 ]
+
+test-image: base
+	$(BIN)/pytest tests/project/test_image.py
+
+test-release: export GITOPS_ROLLOUT_LONG := 1
+test-release: export GITOPS_ROLLOUT_ALL_SNAPSHOTS := 1
+test-release: programs prometheus browser base
+	$(MAKE) test-slow
+	$(MAKE) canary
+	GITOPS_ROLLOUT_LONG=0 $(MAKE) test-oldest
+
+# A test that fails is not ranked. With TESTS, the listed tests outside those folders still compete.
+ci-rank: MEASURE = $(RANK)/bin/pytest -n $(WORKERS) --dist worksteal --measure=$(MEASUREMENTS) --reach
+ci-rank: $(RANK)/.installed
+	@rm -rf $(MEASUREMENTS)
+	$(MEASURE) --fast
+	-$(MEASURE) -m "$(SLOW)" --ignore=tests/upstream $(TESTS)
+	$(if $(TESTS),$(MEASURE) --listed=tests/ci.tsv)
+	$(RANK)/bin/python -m tests.selection rank $(MEASUREMENTS)
 
 test-wheel:
 	.ci/newest-python
@@ -215,12 +263,13 @@ publish: check-tag
 	.ci/publish $(IMAGE) $(VERSION)
 
 clean:
-	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo .durations *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) $(RUNTIME) $(TOOLS) $(RANK) build dist demo .durations *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
 	find gitops_rollout tests examples -type d -name __pycache__ -prune -exec rm -rf {} +
 
 # The stamp comes last, so that an installation that was cut short is done again.
-$(INSTALLED): EXTRAS := [test]
-$(INSTALLED) $(RUNTIME)/.installed: pyproject.toml .ci/constraints.txt
+$(INSTALLED) $(RANK)/.installed: EXTRAS := [test]
+$(RANK)/.installed: override PYTHON = $(RANK_PYTHON)
+$(INSTALLED) $(RANK)/.installed $(RUNTIME)/.installed: pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Python 3.11 or newer is needed: make PYTHON=python3.11")'
 	@echo "Installing into $(@D) ..."
 	@$(PYTHON) -m venv --clear $(@D)

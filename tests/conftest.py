@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
-from tests.drawn import LONG, SEED, drawn
+from tests.drawn import SEED, drawn
 from tests.programs import folder_of
-from tests.sampling import find_unsampled
+from tests.selection.plugin import FastTests, ListedTests, Shard, is_long
 from tests.summary import Summary
 
 if TYPE_CHECKING:
@@ -68,9 +68,6 @@ os.environ["PATH"] = ":".join(
     [*(str(folder_of(name)) for name in ("kustomize", "kubectl", "helm")), os.environ["PATH"]]
 )
 
-_ROOT = Path(__file__).parents[1]
-_INTEGRATION = {_ROOT / name for name in (_ROOT / "tests/integration.txt").read_text("utf-8").split()}
-_UPSTREAM = _ROOT / "tests/upstream"
 _MEMORY = Path("/dev/shm")
 _MIN_FREE_BYTES = 8 * 2**30
 _TEMP_ROOT = pytest.StashKey[Path]()
@@ -92,6 +89,21 @@ def pytest_configure(config: pytest.Config) -> None:
     _choose_temp_root(config)
     if config.option.record_durations and not hasattr(config, "workerinput"):
         config.pluginmanager.register(Summary(config.option.record_durations))
+    _register_selection(config)
+
+
+def _register_selection(config: pytest.Config) -> None:
+    options = config.option
+    if options.fast:
+        config.pluginmanager.register(FastTests())
+    if options.listed:
+        config.pluginmanager.register(ListedTests(options.listed))
+    if options.shard:
+        config.pluginmanager.register(Shard(options.shard))
+    if options.measure:
+        from tests.selection.measurements import Recorder  # noqa: PLC0415  # the wheel's tests lack psutil
+
+        config.pluginmanager.register(Recorder(options.measure, options.reach))
 
 
 def _choose_temp_root(config: pytest.Config) -> None:
@@ -119,12 +131,11 @@ def pytest_unconfigure(config: pytest.Config) -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--update-golden", action="store_true", help="rewrite the golden trees; read the diff")
     parser.addoption("--record-durations", type=Path, help="write each test's seconds to this file")
-    parser.addoption("--fast-files", action="store_true", help="import no file that has no fast test")
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    has_no_fast_test = collection_path in _INTEGRATION or collection_path == _UPSTREAM
-    return True if config.option.fast_files and has_no_fast_test else None
+    parser.addoption("--fast", action="store_true", help="run only the fast tests")
+    parser.addoption("--listed", type=Path, help="run only the tests in this list, such as tests/ci.tsv")
+    parser.addoption("--shard", help="run only one part of the tests, such as 2/8")
+    parser.addoption("--measure", type=Path, help="record each test's CPU seconds in this folder")
+    parser.addoption("--reach", action="store_true", help="with --measure, record its lines and branches too")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
@@ -142,23 +153,15 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(f"To repeat this run, set GITOPS_ROLLOUT_SEED={SEED}")
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    # Cases that were asked for by name always run.
-    is_named = config.option.keyword or any("[" in argument for argument in config.args)
-    if not (LONG or is_named):
-        unsampled = find_unsampled(items)
-        config.hook.pytest_deselected(items=[*unsampled])
-        items[:] = [item for item in items if item not in unsampled]
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: not item.nodeid.startswith(_LONGEST))
     for item in items:
-        if item.path in _INTEGRATION:
-            item.add_marker("integration")
         if is_hypothesis_test(getattr(item, "obj", None)):
             item.add_marker("law")
         if _asks_a_server(item):
             item.add_marker("real")
-        is_long = any(map(item.get_closest_marker, ("slow", "integration", "real")))
-        if is_long and not item.get_closest_marker("timeout"):
+        if is_long(item) and not item.get_closest_marker("timeout"):
             # These can take minutes on a busy machine.
             item.add_marker(pytest.mark.timeout(1800))
 

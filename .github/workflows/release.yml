@@ -18,8 +18,13 @@ jobs:
   tests:
     needs: tag
     uses: ./.github/workflows/tests.yml
+  long-suite:
+    needs: tag
+    uses: ./.github/workflows/nightly.yml
+    with:
+      seed: "0" # the fixed examples, so that a release can be repeated
   publish:
-    needs: tests
+    needs: [tests, long-suite]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -11,15 +11,14 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 45
     strategy:
       fail-fast: false
       matrix:
         target:
           - test
           - test-wheel
-          - test-slow LONG=0 TESTS=tests/simulate
-          - test-slow LONG=0 TESTS=--ignore=tests/simulate
+          - test-ci
     steps:
       - uses: actions/checkout@v5
         with:

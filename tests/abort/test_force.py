@@ -8,6 +8,8 @@ from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.testbed import MEL
 from tests.reconcile.support.specs import policy
 
+pytestmark = pytest.mark.slow
+
 CHAT = workload_args("chat")
 ROUTED = """
 apiVersion: gitops-rollout.io/v1alpha1

@@ -14,6 +14,8 @@ from tests.forge.support.fake_testbeds import on_github, on_gitlab
 from tests.forge.support.testbed import MEL, eventually
 from tests.servers.gitea import GiteaServer
 
+pytestmark = pytest.mark.slow
+
 CHAT = workload_args("chat")
 
 
@@ -131,7 +133,6 @@ def review_open_gate(site: Installation) -> None:
     site.ground.approve(MEL, site.gates("chat", PullRequestState.OPEN)[0].number)
 
 
-@pytest.mark.slow
 def test_on_call_approves_aborts_and_retries_on_gitea(
     protected: tuple[Installation, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -157,7 +158,6 @@ def test_on_call_approves_aborts_and_retries_on_gitea(
     assert {gate.author for gate in site.gates("chat")} == {gitea_testbed.BOT}
 
 
-@pytest.mark.slow
 def test_on_call_rolls_back_a_completed_rollout_on_gitea(
     protected: tuple[Installation, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

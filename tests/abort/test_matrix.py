@@ -168,7 +168,6 @@ def assert_result(site: Installation, name: str, ran: CommandResult, *, succeeds
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-@pytest.mark.sampled(2)
 def test_abort_with_the_credentials_of_the_service(site: Installation, fault: str) -> None:
     with FAULTS[fault](site):
         for name in STATES:
@@ -179,7 +178,6 @@ def test_abort_with_the_credentials_of_the_service(site: Installation, fault: st
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-@pytest.mark.sampled(1)
 def test_abort_with_an_own_token_on_a_protected_branch(site: Installation, fault: str) -> None:
     gitrepo.install_hook(site.ground.bare, "pre-receive", _PROTECTION)
     with FAULTS[fault](site):
@@ -228,7 +226,6 @@ SAMPLE = [
 
 
 @pytest.mark.parametrize(("way", "fault"), list(itertools.product(WAYS, FAULTS)) if LONG else SAMPLE)
-@pytest.mark.sampled(3)
 def test_abort_by_comment_review_or_source_revert(
     site: Installation, way: Callable[[Installation], list[str]], fault: str
 ) -> None:

@@ -28,6 +28,8 @@ from tests.reconcile.support.scenarios import STEPS
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, key
 
+pytestmark = pytest.mark.slow
+
 OTHERS = ("a", "b", "c")
 
 
@@ -159,7 +161,6 @@ def test_a_comment_aborts_while_a_pass_runs_and_is_answered_once(tmp_path, work)
 
 
 @pytest.mark.real
-@pytest.mark.slow
 def test_a_crashing_candidate_is_rolled_back_without_the_source(server, tmp_path, work):
     stage = stage_example(server, tmp_path, "01-first-rollout", apply=True)
     stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace

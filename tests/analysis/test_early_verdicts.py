@@ -74,6 +74,7 @@ def test_idle_service_waits_without_a_load_test_or_the_consent_to_use_it(changes
     assert traffic.evaluate_after(900, soak).answer is Answer.UNKNOWN
 
 
+@pytest.mark.slow
 def test_load_test_does_not_excuse_a_quiet_candidate_that_fails_its_users():
     traffics = (Traffic(lambda *_: 0.5, seed, rate=1 / 60) for seed in range(6))
     assert all(traffic.roll_out(test_requests=300).is_stopped for traffic in traffics)

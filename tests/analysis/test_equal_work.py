@@ -25,6 +25,8 @@ from tests.bench.traffic.__main__ import CANDIDATES
 from tests.bench.traffic.rollout import Rollout, Service
 from tests.servers.prometheus import serve
 
+pytestmark = pytest.mark.slow
+
 START, MINUTES = int(NOON.timestamp()), 12
 EDGES = (0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, float("inf"))
 TTFT = "{preset: ttft, maxRatio: 1.5}"
@@ -163,7 +165,6 @@ def test_proposed_policy_decides_on_conversations(candidate, service, verdict):
         ("some-endless-hang", Service("chat", "cache-aware", 0.3, 4), 2001),
     ],
 )
-@pytest.mark.sampled(1)
 def test_streams_that_never_end_fail_even_beside_a_queue(candidate, service, seed):
     outcome = Rollout(service, CANDIDATES[candidate], seed).run(has_probe=False)
     assert (outcome.verdict, "unfinished requests" in outcome.findings[0]) == (Answer.NO, True), outcome

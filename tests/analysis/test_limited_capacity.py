@@ -12,6 +12,8 @@ from tests.bench.traffic.budgets import BudgetRollout
 from tests.bench.traffic.rollout import BEFORE, Candidate, Rollout, Service
 from tests.drawn import LONG
 
+pytestmark = pytest.mark.slow
+
 BUSY = Service("chat", "random", 0.8, 2)
 QUIET = replace(BUSY, utilisation=0.3)
 
@@ -59,7 +61,6 @@ class LateFault(BudgetRollout):
 @pytest.mark.parametrize(
     ("name", "weight"), [("all-5xx", 0), ("all-4xx", 0), ("all-hang", 0), ("some-5xx", 50)]
 )
-@pytest.mark.sampled(1)
 def test_first_commit_of_an_abort_takes_all_traffic_if_most_requests_fail(name, weight):
     rollout = LateFault(QUIET, CANDIDATES[name], seed=0)
     outcome = rollout.run_within("one spare replica")

@@ -19,6 +19,8 @@ from tests.analysis.support.vllm_history import NOON, after_noon
 from tests.bench.checks import parse_check
 from tests.servers.prometheus import serve
 
+pytestmark = pytest.mark.slow
+
 START = int(NOON.timestamp())
 PASS = "{preset: errors, lowTraffic: Pass}"
 PODS = {

@@ -67,6 +67,7 @@ def drain_finding(
     )
 
 
+@pytest.mark.slow
 def test_the_gate_shows_the_requests_in_flight(measured: MetricsObserver, stage: RoutedStage) -> None:
     finding = drain_finding(measured, stage, Observation(), stage.state)
     assert finding is not None

@@ -51,6 +51,7 @@ def selects(text, pod, **labels):
     return all(re.fullmatch(pattern, series.get(label, "")) for label, pattern in matchers)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["", "strategy: Parallel, renames: Accepted,"])
 def test_queries_separate_the_candidate_from_stable_and_similar_names(tmp_path, strategy):
     specs = (serving(image=f"vllm:{number}", policy="steps") for number in (1, 2))
@@ -67,6 +68,7 @@ def test_queries_separate_the_candidate_from_stable_and_similar_names(tmp_path, 
     assert not any(selects(old, pod) for pod in ["", *twins])
 
 
+@pytest.mark.slow
 def test_complete_shows_the_frontends_of_a_graph_whose_workers_alone_changed(tmp_path):
     message, _ = begin_rollout(tmp_path, graph(), graph("vllm:1.4.1"), f"{{{CHECKS}}}")
     errors, truncated = query(message, "errors"), query(message, "truncated")

@@ -12,6 +12,8 @@ from gitops_rollout.rollout.state.metric_window import Soak, soak_seconds
 from tests.analysis.support.synthetic_metrics import SyntheticMetrics, Traffic
 from tests.bench.checks import COMPARISON, RATES, SUBJECT, Scenario, parse_check
 
+pytestmark = pytest.mark.slow
+
 START = 1_800_000_007
 GOOD, BROKEN, SLOW = Traffic(), Traffic(bad=1), Traffic(slow=1)
 

@@ -21,6 +21,8 @@ from gitops_rollout.rollout.state.metric_window import Soak
 from tests.analysis.support.vllm_history import NOON, after_noon
 from tests.shared import shared
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 12_000
 NAMESPACE = "n" * 63
 NAME = "qwen2.5-1.5b-" + "x" * 50

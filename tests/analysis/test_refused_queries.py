@@ -20,6 +20,8 @@ from tests.rollout.support.routed import ALL_GATES, RoutedStage, routed_policy
 from tests.rollout.support.stage import KEY, groups
 from tests.servers import victoria_metrics
 
+pytestmark = pytest.mark.slow
+
 TOO_LONG = " or ".join(['up{pod="chat-0"}'] * 90)
 
 

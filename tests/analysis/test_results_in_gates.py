@@ -14,6 +14,8 @@ from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
 from tests.servers.prometheus import serve
 
+pytestmark = pytest.mark.slow
+
 STEPS = "{steps: [1, 100%], soak: 20m, checks: [errors, {preset: ttft, max: 1}]}"
 
 

@@ -21,6 +21,8 @@ from tests.bench.checks import parse_check
 from tests.bench.traffic.series import ITL_EDGES
 from tests.servers.prometheus import serve
 
+pytestmark = pytest.mark.slow
+
 START = int(NOON.timestamp())
 HANDLERS = ("/v1/embeddings", "/v2/embed", "/score", "/v2/rerank", "/classify", "/pooling", "/invocations")
 HANDLERS += ("/v1/audio/transcriptions", "/v1/completions", "/v1/chat/completions/batch")

@@ -21,6 +21,8 @@ from tests.rollout.support.routed import ROUTE, step
 from tests.rollout.support.stage import FILE, HOME, accepted
 from tests.rollout.support.traffic_simulation import parse_yaml
 
+pytestmark = pytest.mark.slow
+
 GRAPH = "nvidia.com/dynamo-graph-deployment-name"
 A, B, C = "engine:1.4.0", "engine:1.5.0", "engine:1.6.0"
 REPLICAS = {"Frontend": 2, "Prefill": 4, "Decode": 8}

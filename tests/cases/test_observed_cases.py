@@ -16,6 +16,8 @@ from tests.rollout.support.routed import ROUTE, step
 from tests.rollout.support.stage import HOME
 from tests.shared import case
 
+pytestmark = pytest.mark.slow
+
 EVERYTHING = frozenset(FactType)
 NOTHING: frozenset[FactType] = frozenset()
 

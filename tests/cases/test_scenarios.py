@@ -12,6 +12,8 @@ import pytest
 from tests import gitrepo
 from tests.shared import case
 
+pytestmark = pytest.mark.slow
+
 SCENARIOS = (
     "12-symlink-escape",
     "14-deleted-and-moved-spec",

@@ -8,6 +8,8 @@ from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 THING = "---\napiVersion: example.com/v1\nkind: Thing\nmetadata: {name: thing, namespace: serving}\nspec: "
 
 
@@ -28,7 +30,6 @@ SOURCES = {
 
 
 @pytest.mark.parametrize("limits", SOURCES)
-@pytest.mark.sampled(1)
 def test_accepted_input_is_compared_rolled_out_and_aborted(tmp_path, monkeypatch, limits):
     team, old, new = create_team(tmp_path), tmp_path / "old.yaml", tmp_path / "new.yaml"
     team.configure("")

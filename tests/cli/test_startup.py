@@ -53,6 +53,7 @@ def test_the_help_imports_no_command() -> None:
     assert modules & (COMMAND_MODULES | HEAVY - {"rich.table"}) == set()
 
 
+@pytest.mark.slow
 def test_validate_does_not_import_the_reconciler(tmp_path: Path) -> None:
     (tmp_path / "chat.yaml").write_text(serving())
     modules = imported_modules("validate", tmp_path / "chat.yaml")

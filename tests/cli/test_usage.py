@@ -15,6 +15,8 @@ from gitops_rollout.rollout.state.model import FORMAT
 from tests.cli.shell import BIN, Team, run, start_process
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     "words",

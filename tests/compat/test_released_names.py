@@ -133,7 +133,6 @@ def test_a_moved_argument_is_caught(today):
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
 @pytest.mark.slow
-@pytest.mark.sampled(2)
 def test_every_released_module_can_be_imported_from_its_package(release):
     paths = [path for path in json.loads(release.read_text("utf-8")) if "." in path]
     program = f"""

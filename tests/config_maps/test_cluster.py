@@ -125,7 +125,6 @@ def test_adoption_after_a_lost_output_branch_keeps_the_live_copy(stage):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", ["NewGraph", "InPlace"])
-@pytest.mark.sampled(1)
 def test_graph_runs_both_contents_side_by_side_and_aborts(server, tmp_path, strategy):
     install_crds(server, DYNAMO)
     stage = stage_example(server, tmp_path, "06-graph-by-requests", configMaps="Versioned")

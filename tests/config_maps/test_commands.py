@@ -11,6 +11,7 @@ def run_by_urls(world, *arguments):
     return run(*arguments, *where, "--pipeline", "test", "--kthena", "main")
 
 
+@pytest.mark.slow
 def test_abort_keeps_a_change_that_the_service_has_not_seen_from_stable(rolling):
     rolling.commit({"specs/engine.yaml": config_map("three")})
     result = run_by_urls(rolling, "abort", "ms/chat", "-n", "serving")
@@ -21,6 +22,7 @@ def test_abort_keeps_a_change_that_the_service_has_not_seen_from_stable(rolling)
     assert rolling.reads() == {"copy three"}
 
 
+@pytest.mark.slow
 def test_abort_holds_a_first_change_before_the_output_has_any_copy(running):
     running.push(chat=chat("engine:2"))
     running.approve()

@@ -9,6 +9,8 @@ from gitops_rollout.reconcile.objects import still_needed
 from tests.config_maps.support import ConfigWorld, chat, config_map
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("chat", "second", "third")
 
 

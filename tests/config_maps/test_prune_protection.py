@@ -1,5 +1,6 @@
 """Copies and revisions are protected while pods need them, and lose that before their files are removed."""
 
+import pytest
 import yaml
 
 from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION, is_protected
@@ -7,6 +8,8 @@ from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.reconcile.support.specs import policy
+
+pytestmark = pytest.mark.slow
 
 
 def published_objects(team):

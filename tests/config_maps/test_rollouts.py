@@ -19,6 +19,8 @@ from tests.kinds.modelserving.manifests import role, serving
 from tests.reconcile.support.specs import policy
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 FREEZE = "apiVersion: gitops-rollout.io/v1alpha1\nkind: Freeze\nmetadata: {name: year-end}\n"
 RESPELLED = """\
 # Reviewed.
@@ -67,7 +69,6 @@ def test_freeze_holds_the_change(running):
     assert (running.gates(), running.reads()) == ([], {"plain one"})
 
 
-@pytest.mark.slow
 def test_change_waits_for_the_earlier_environment(running):
     gitrepo.make_bare(output := running.folder / "staging.git")
     staging = replace(running.pipeline, name="staging", output=OutputSettings(str(output)))
@@ -100,7 +101,6 @@ def test_failed_check_restores_the_content(running):
     assert (running.state()["rejected"]["revision"], running.reads()) == (state["offered"], {"plain one"})
 
 
-@pytest.mark.slow
 def test_deleted_workload_keeps_its_content_until_it_is_gone(rolling):
     rolling.push(other=chat(name="other", config="unrelated"))
     rolling.push(chat=None, engine=config_map("three"))
@@ -141,7 +141,6 @@ def test_controller_revision_keeps_its_data_when_it_moves_to_a_copy(stages):
     assert stages["complete"].manifest(path)["data"] == stages["running"].manifest(path)["data"]
 
 
-@pytest.mark.slow
 def test_copies_are_pruned_with_their_revisions(rolling):
     rolling.configure(default_policy="short")
     rolling.push(
@@ -202,9 +201,7 @@ STRATEGIES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "manifest", "rules"), STRATEGIES.values(), ids=STRATEGIES)
-@pytest.mark.sampled(2)
 def test_both_kinds_abort_complete_and_roll_back(world, kind, manifest, rules):
     world.workload = WorkloadKey("serving", kind, "chat")
     world.configure(default_policy="steps")

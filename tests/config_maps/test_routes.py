@@ -6,6 +6,8 @@ from gitops_rollout.documents.emit import emit
 from tests.config_maps.support import chat, config_map, reading, rollback
 from tests.kinds.modelserving.manifests import role, serving
 
+pytestmark = pytest.mark.slow
+
 ROLLOUT = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout
@@ -25,9 +27,7 @@ GROUPS = serving(role("decode", reading()), replicas=2) | {
 }
 
 
-@pytest.mark.parametrize(
-    "workload", [emit(GROUPS), pytest.param(chat(), marks=pytest.mark.slow)], ids=["groups", "roles"]
-)
+@pytest.mark.parametrize("workload", [emit(GROUPS), chat()], ids=["groups", "roles"])
 def test_rollback_to_an_adopted_revision_routes_to_its_new_pods(world, workload):
     """The copy's name changes Kthena's hash of the template, so `adopt.revisionLabel` no longer fits."""
     world.push(chat=workload, engine=config_map("one"), rollout=ROLLOUT)

@@ -7,6 +7,8 @@ from gitops_rollout.rollout.state.inputs import Command
 from tests.config_maps.support import PLAIN, chat, config_map, rollback
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 
 def test_deployment_gets_the_change_when_the_rollout_completes(rolling, stages):
     (warning,) = rolling.poll().warnings
@@ -15,7 +17,6 @@ def test_deployment_gets_the_change_when_the_rollout_completes(rolling, stages):
     assert "ms/chat" in warning.message
 
 
-@pytest.mark.slow
 def test_workloads_that_share_a_config_map_move_independently(running):
     running.push(other=chat(name="other"))
     running.push(engine=config_map("two"))
@@ -30,7 +31,6 @@ def test_workloads_that_share_a_config_map_move_independently(running):
     assert running.plain() == "two"
 
 
-@pytest.mark.slow
 def test_revision_that_only_history_holds_keeps_its_content(running):
     first = running.state()["stable"]
     running.push(chat=chat(config="elsewhere"))
@@ -54,7 +54,6 @@ def test_config_map_that_joins_the_source_restarts_nothing(world):
     assert (world.gates(), world.reads()) == ([], {"plain one"})
 
 
-@pytest.mark.slow
 def test_optional_config_map_arrives_and_leaves_by_gates(world):
     world.push(chat=chat(optional=True))
     world.push(engine=config_map("one"))
@@ -90,7 +89,6 @@ def test_immutable_config_map_changes_only_as_a_copy(complete):
     assert codes(report) == ["CONFIG_HELD"]
 
 
-@pytest.mark.slow
 def test_generated_names_are_rolled_back_after_they_left_the_source(world):
     old, new = "engine-797464t44d", "engine-5k8hf2m9bc"
     world.push(chat=chat(config=old), engine=config_map("one", old))
@@ -120,7 +118,6 @@ def test_encrypted_config_map_is_never_copied(running):
     assert "UNGATED_CONFIG" in codes(report)
 
 
-@pytest.mark.slow
 def test_with_others_ignored_copies_are_published_and_the_first_change_warns(world):
     world.configure(others=PassthroughMode.IGNORE)
     world.push(chat=chat(), engine=config_map("one"))

@@ -6,6 +6,8 @@ from gitops_rollout.rollout.state.inputs import Command
 from tests.config_maps.support import OPT_OUT, chat, config_map, rollback
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 
 def test_turning_on_at_rest_writes_nothing(running):
     before = running.refs()
@@ -80,7 +82,6 @@ def test_opting_out_in_mid_rollout_says_that_the_candidate_restarts(rolling):
     assert any("restart to use its plain name" in note.message for note in workload.notes)
 
 
-@pytest.mark.slow
 def test_opting_out_returns_to_the_plain_name_by_a_gate_and_can_be_rolled_back(complete):
     (first,) = complete.state()["stables"]
     complete.push(engine=config_map("two", annotations=OPT_OUT))

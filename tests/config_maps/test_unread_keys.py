@@ -10,6 +10,8 @@ from tests.config_maps.support import PLAIN, config_map
 from tests.kinds.modelserving.manifests import pod, role, serving
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 ENGINE = {"name": "engine"}
 ITEMS = {**ENGINE, "items": [{"key": "a", "path": "b"}]}
 

@@ -11,12 +11,11 @@ from tests.corpus.bundles import SIDES, corpus, pack, unpack
 from tests.corpus.scenarios import SCENARIOS
 from tests.reconcile.support.world import World, codes, image, partition
 
+pytestmark = pytest.mark.slow
+
 EVERY = [folder for number in range(1, FORMAT + 1) for folder in corpus(f"format-{number}")]
 CURRENT = corpus(f"format-{FORMAT}")
 every = pytest.mark.parametrize("folder", EVERY, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
-
-LONG = [pytest.param(folder, marks=[pytest.mark.slow] if at % 4 else []) for at, folder in enumerate(EVERY)]
-"""The scenarios to merge to their end. Every fourth always runs, and the others are marked slow."""
 
 REMAINING_GATES = {
     "aborted": ["complete"],
@@ -77,7 +76,6 @@ def test_the_next_pass_plans_nothing_and_moves_no_ref(folder: Path, tmp_path: Pa
 
 
 @every
-@pytest.mark.sampled(12)
 def test_a_respelled_source_moves_no_ref(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     before = world.refs()
@@ -88,8 +86,7 @@ def test_a_respelled_source_moves_no_ref(folder: Path, tmp_path: Path) -> None:
     assert world.refs() == before
 
 
-@pytest.mark.parametrize("folder", LONG, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
-@pytest.mark.sampled(25)
+@every
 def test_open_gates_can_still_be_merged(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     for step in REMAINING_GATES[folder.name]:
@@ -103,7 +100,6 @@ def test_open_gates_can_still_be_merged(folder: Path, tmp_path: Path) -> None:
 
 
 @every
-@pytest.mark.sampled(25)
 def test_old_revision_history_is_readable(folder: Path, tmp_path: Path) -> None:
     world = unpack(folder, tmp_path / "world")
     with world.open() as pipeline:

@@ -26,6 +26,7 @@ except Unreadable as error:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces the memory limit")
 @pytest.mark.parametrize(
     ("anchor", "word", "times"),

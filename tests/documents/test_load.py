@@ -129,6 +129,7 @@ def test_octal_modes_are_decimal_numbers() -> None:
     assert len({json.dumps(load(text, LIMITS)[0].value) for text in texts}) == 1
 
 
+@pytest.mark.slow
 def test_real_manifests_yield_as_many_documents_as_with_pyyaml() -> None:
     paths = [path for path in sorted(shared("data").rglob("*.yaml")) if path.stat().st_size < 100_000]
     texts = [text for path in paths if b"{{" not in (text := path.read_bytes()) and path != REPEATS_A_KEY]

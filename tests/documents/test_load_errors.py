@@ -86,6 +86,7 @@ LIMITS = {"fileBytes": "file_bytes"}
 MERGE_BOMB = "e: &e {}\nm: &m [" + "*e," * 999 + "*e]\nx:\n" + "- <<: *m\n" * 999
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "limit"),
     [
@@ -157,6 +158,7 @@ def test_unreadable_shared_cases_are_refused(name: str, code: str, words: str) -
     assert words in problem.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

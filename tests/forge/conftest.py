@@ -8,23 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.drawn import LONG
 from tests.forge.support import gitea_testbed
 from tests.forge.support.external_testbed import EXTERNAL_FORGE_CONFIGURED, on_external_forge
 from tests.forge.support.fake_testbeds import on_github, on_gitlab
 from tests.forge.support.team import Team, create_team
 from tests.forge.support.testbed import ForgeTestbed
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the gate lifecycle tests on the real Gitea as slow, and leave its repeats to the long suite."""
-    if not LONG:
-        items[:] = [
-            item for item in items if not (item.get_closest_marker("any_forge") and "[gitea" in item.name)
-        ]
-    for item in items:
-        if item.path.name == "test_lifecycle.py" and item.name.endswith("[gitea]"):
-            item.add_marker("slow")
 
 
 @pytest.fixture(params=["gitea", "github", "gitlab", *(["real"] if EXTERNAL_FORGE_CONFIGURED else [])])

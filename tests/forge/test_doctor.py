@@ -58,6 +58,7 @@ def test_output_rules(*, rules, independent, modes, source, answer, words):
     assert (finding.answer, words in finding.description) == (answer, True), finding
 
 
+@pytest.mark.slow
 def test_protecting_the_source_instead_of_the_output_gives_two_warnings(ground, tmp_path):
     team = create_team(ground, tmp_path)
     output = team.pipeline.output
@@ -129,6 +130,7 @@ def test_only_a_classic_github_token_shows_its_scopes(ground, tmp_path, scopes, 
     assert permissions_finding(tmp_path, ground.terms).answer is answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rule", "branch", "answer", "words"),
     [
@@ -153,6 +155,7 @@ def test_a_gate_is_rehearsed_before_the_output_branch_exists(tmp_path, rule, bra
     assert (finding.answer, words in finding.description, [*world.refs()]) == (answer, True, [branch])
 
 
+@pytest.mark.slow
 def test_a_rule_against_deletions_is_found_without_leaving_a_branch(ground, tmp_path):
     team = create_team(ground, tmp_path)
     with team.open() as runner:
@@ -171,6 +174,7 @@ def add_ruleset(ground, *types):
     ground.server.rulesets[1] = {"conditions": {"ref_name": {"include": ["~ALL"]}}, "rules": rules}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ground", ["github", "gitlab"], indirect=True)
 def test_foreign_checks_queues_and_unasked_code_owners_are_named(ground, tmp_path):
     team = create_team(ground, tmp_path)

@@ -16,6 +16,8 @@ from tests.programs import program
 from tests.reconcile.support import specs
 from tests.reconcile.support.world import Files, World
 
+pytestmark = pytest.mark.slow
+
 BRANCH = "change"
 
 

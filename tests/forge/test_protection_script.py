@@ -18,6 +18,8 @@ from tests.forge.support.api_specs.description import ApiDescription
 from tests.forge.support.fakes import github
 from tests.forge.support.testbed import MEL, STRANGER
 
+pytestmark = pytest.mark.slow
+
 ODD_BRANCH = """prod/it's-"$(id)"-`id`&#é"""
 PROTECTED = BranchRules(True, False, True, frozenset({"gitops-rollout/gate"}))
 GITHUB = ForgeSettings(

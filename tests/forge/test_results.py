@@ -37,7 +37,6 @@ def lose_cache(team):
         runner.pass_cache_file.with_name("forge.json").unlink()
 
 
-@pytest.mark.any_forge
 def test_an_abort_is_reported_once_and_opens_the_retry(asked):
     first = merge(asked)
     assert not results(asked.on.forge)
@@ -175,9 +174,7 @@ def test_a_failure_is_one_new_comment_despite_a_crash(asked, monkeypatch, writes
     assert "in progress" not in new.body
 
 
-@pytest.mark.any_forge
 @pytest.mark.parametrize("shows_progress", [False, True])
-@pytest.mark.sampled(2)
 def test_a_failed_check_that_holds_the_rollout_is_one_new_comment(asked, monkeypatch, shows_progress):
     check = "{name: eval, external: true}"
     asked.commit({"specs/policy.yaml": specs.policy(spec=f"{{steps: [1, 100%], checks: [{check}]}}")})

@@ -9,6 +9,8 @@ from tests.reconcile.support.scenarios import merged_gate, removal, two_changes
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World, codes, image, partition
 
+pytestmark = pytest.mark.slow
+
 STEPS = policy()
 FILE = "rollouts/serving/chat/capacity/modelserving.yaml"
 

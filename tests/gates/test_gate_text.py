@@ -24,6 +24,8 @@ from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import policy, routed, serving
 from tests.reconcile.support.world import codes, image, partition
 
+pytestmark = pytest.mark.slow
+
 SPEC = "rollouts/serving/chat/capacity/modelserving.yaml"
 TWO_STEPS = {"specs/steps.yaml": policy(spec="{steps: [1, 100%]}")}
 

@@ -12,6 +12,8 @@ from tests.prepared import committed_once
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World, image, key
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("a", "b", "c")
 GROUP = "gitops-rollout/gate/_group/"
 

@@ -19,6 +19,8 @@ from tests.reconcile.support.authors import commit_as, reading_notes
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass
 class FakeForge:

@@ -37,6 +37,7 @@ def changed_files(world: World, gate: str) -> str:
     return gitrepo.git(world.output, "diff", "--name-only", "main", gate)
 
 
+@pytest.mark.slow
 def test_the_next_gate_is_an_empty_draft_while_the_step_soaks(soaking: World) -> None:
     message = gitrepo.git(soaking.output, "log", "-1", "--format=%B", soaking.gate())
     assert "- Waiting: step 1 soaks until 2026-05-01T12:30:00Z" in message
@@ -53,6 +54,7 @@ def test_a_draft_is_not_rewritten_until_the_soak_ends(soaking: World) -> None:
     assert "capacity/modelserving.yaml" in changed_files(soaking, soaking.gate())
 
 
+@pytest.mark.slow
 def test_a_draft_that_is_merged_approves_nothing(soaking: World) -> None:
     before = partition(soaking)
     soaking.merge()

@@ -14,6 +14,8 @@ from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
 from tests.git.conftest import BOT, OpenRepository
 
+pytestmark = pytest.mark.slow
+
 MAIN = "refs/heads/main"
 
 

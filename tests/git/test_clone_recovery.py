@@ -15,6 +15,8 @@ from tests import gitrepo
 from tests.forge.support.testbed import eventually
 from tests.git.conftest import OpenRepository
 
+pytestmark = pytest.mark.slow
+
 MAIN = "refs/heads/main"
 FILES: dict[str, str | bytes | None] = {
     f"{folder}/{n}.yaml": f"{folder}{n}\n" * 9 for folder in "ab" for n in range(9)

@@ -15,6 +15,8 @@ from tests import gitrepo
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 MAIN = "refs/heads/main"
 FILES = (
     "out/a/state",

@@ -56,6 +56,7 @@ def test_listing_refs_raises_the_error_for_each_fault(
         hasty.refs(MAIN)
 
 
+@pytest.mark.slow
 @every_fault
 def test_failed_fetch_can_be_repeated(
     hasty: GitRepository, http: GitServer, fault: Fault, error: type[RolloutError]

@@ -2,6 +2,7 @@
 
 from collections.abc import Hashable, Mapping
 
+import pytest
 from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
@@ -9,6 +10,8 @@ from gitops_rollout.git.repository import GitRepository
 from gitops_rollout.ports import NewCommit, Repository
 from gitops_rollout.simulate.repository import MemoryRepository
 from tests.drawn import drawn
+
+pytestmark = pytest.mark.slow
 
 PATHS = ("out/a/rollout.yaml", "out/a/b/one.yaml", "out/c/rollout.yaml", "out/a-b", "rollout.yaml")
 FOLDERS = ("", "out", "out/a", "out/a/b", "out/c", "out/a/rollout.yaml", "gone")

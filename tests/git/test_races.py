@@ -16,6 +16,8 @@ from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
 from tests.git.conftest import BOT, OpenRepository
 
+pytestmark = pytest.mark.slow
+
 MAIN = "refs/heads/main"
 WRITER = """
 import sys
@@ -60,7 +62,6 @@ def dying_writer(bare: Path, clone: Path, name: str, after: int) -> Iterator[Non
         yield
 
 
-@pytest.mark.sampled(3)
 def test_two_writers_lose_no_commit(remote: Remote, bare: Path, tmp_path: Path) -> None:
     clones = [tmp_path / name for name in ("one", "two")]
     with ThreadPoolExecutor() as both:

@@ -43,6 +43,7 @@ def test_refs_are_never_cached(repository: GitRepository, bare: Path) -> None:
     assert repository.refs(MAIN, "refs/heads/gate/*") == {MAIN: first, "refs/heads/gate/x/y": second}
 
 
+@pytest.mark.slow
 def test_a_fetched_commit_can_be_read(repository: GitRepository, bare: Path) -> None:
     commit_files(bare, "main", FILES)
     head = fetch_main(repository)
@@ -59,6 +60,7 @@ def test_a_written_commit_is_published_by_the_push_alone(repository: GitReposito
     assert gitrepo.read(bare, "main", "chat/rollout.yaml") == "fence: 1\n"
 
 
+@pytest.mark.slow
 def test_a_push_moves_all_its_refs(repository: GitRepository, bare: Path) -> None:
     old = commit_files(bare, "main", FILES)
     gone = commit_files(bare, "gate/old", FILES, "gate")
@@ -69,6 +71,7 @@ def test_a_push_moves_all_its_refs(repository: GitRepository, bare: Path) -> Non
     assert gitrepo.branches(bare) == {"main": commit, GATE.removeprefix("refs/heads/"): commit}
 
 
+@pytest.mark.slow
 def test_a_lost_race_moves_nothing(repository: GitRepository, bare: Path) -> None:
     commit_files(bare, "main", FILES)
     head = fetch_main(repository)
@@ -103,6 +106,7 @@ def test_hook_rejection_raises_branch_protected(repository: GitRepository, bare:
     assert gitrepo.branches(bare) == {}
 
 
+@pytest.mark.slow
 def test_one_protected_branch_keeps_all_refs_where_they_are(repository: GitRepository, bare: Path) -> None:
     head = commit_files(bare, "main", FILES)
     install_hook(bare, "update", 'test "$1" != refs/heads/main')
@@ -112,6 +116,7 @@ def test_one_protected_branch_keeps_all_refs_where_they_are(repository: GitRepos
     assert gitrepo.branches(bare) == {"main": head}
 
 
+@pytest.mark.slow
 def test_a_push_that_was_refused_may_be_tried_again(repository: GitRepository, bare: Path) -> None:
     install_hook(bare, "pre-receive", 'test -e tried && exit 0; touch tried; echo "moved" >&2; exit 1')
     commit = repository.write(new_commit({"a": b"ours\n"}))
@@ -121,6 +126,7 @@ def test_a_push_that_was_refused_may_be_tried_again(repository: GitRepository, b
     assert gitrepo.branches(bare) == {"main": commit}
 
 
+@pytest.mark.slow
 def test_fetch_survives_a_history_rewrite_and_gc_on_the_remote(repository: GitRepository, bare: Path) -> None:
     first = commit_files(bare, "main", FILES)
     fetch_main(repository)

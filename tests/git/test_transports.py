@@ -13,6 +13,8 @@ from tests import gitrepo
 from tests.git.conftest import OpenRepository
 from tests.servers import git_http, git_ssh
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def ssh(tmp_path: Path) -> Iterator[git_ssh.SshServer]:

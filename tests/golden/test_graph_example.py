@@ -24,6 +24,8 @@ from tests.golden.routed_example import merge_steps, open_step
 from tests.golden.worked_example import output_tree
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 Golden = Callable[[str, Mapping[str, bytes]], None]
 
 ROLLOUT_CHECKPOINTS = [

@@ -12,6 +12,8 @@ from tests.golden.conftest import Golden
 from tests.project.checkout import ROOT
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 EXAMPLES = {
     "01-first-rollout": ("0.10.1", "0.10.2"),
     "05-canary-by-requests": ("0.10.1", "0.10.2"),

@@ -21,6 +21,8 @@ from tests.golden.routed_example import (
 from tests.golden.worked_example import FOLDER, OBJECT, output_tree
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 Golden = Callable[[str, Mapping[str, bytes]], None]
 
 ATTACH_CHECKPOINTS = {

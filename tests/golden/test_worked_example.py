@@ -11,6 +11,8 @@ from tests import gitrepo
 from tests.golden.worked_example import OBJECT, Row, commit_revision, output_tree, read_row, start_example
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 Golden = Callable[[str, Mapping[str, bytes]], None]
 
 

@@ -39,7 +39,6 @@ def with_service_route(case):
 
 
 @pytest.mark.parametrize("fate", ["healthy", "erroring"])
-@pytest.mark.sampled(1)
 def test_requests_on_open_connections_are_judged_and_hold_no_drain(fate, server, tmp_path, monkeypatch):
     monkeypatch.setattr(journey, "policy_yaml", with_service_route)
     monkeypatch.setattr("tests.journeys.checks.most_commits", lambda _case: 16)

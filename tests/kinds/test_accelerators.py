@@ -46,6 +46,7 @@ def test_every_form_of_a_request_counts(form):
     assert count_claimed_devices(claim_template(form)) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("build", [model_serving, beta_graph])
 def test_diff_gate_and_status_count_the_devices_of_a_claim(tmp_path, build):
     team, files = create_team(tmp_path), [tmp_path / "1.yaml", tmp_path / "2.yaml"]

@@ -3,6 +3,10 @@
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 from gitops_rollout.kinds.registry import known_kinds
 from gitops_rollout.source.classify.classification import ParseOptions

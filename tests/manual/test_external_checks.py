@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 import yaml
 
 from tests.manual.guide import DOCS, follows
@@ -13,6 +14,8 @@ from tests.manual.rollout_pages import (
     published,
     revision_rollout,
 )
+
+pytestmark = pytest.mark.slow
 
 PAGE = "guides/external-checks.md"
 

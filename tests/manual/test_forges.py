@@ -34,6 +34,7 @@ def check_post(forge, path, body):
     described.check_gate(described.operation("POST", path), {}, json.loads(body))
 
 
+@pytest.mark.slow
 @follows("guides/forges.md", "GitHub")
 def test_the_github_app_and_ruleset_match_the_api_description(guide):
     calls = guide.stand_in("gh", '[ "$1" = label ] || cat > body.json')

@@ -16,6 +16,8 @@ from tests.manual.rollout_pages import (
     table,
 )
 
+pytestmark = pytest.mark.slow
+
 PAGE = "guides/gateways.md"
 ROWS = [
     (yaml.safe_load(written.strip("`")), steps, pools)

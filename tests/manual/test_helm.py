@@ -25,6 +25,7 @@ FILES = labelled_chart(
 COMMIT = "git add . && git commit -m Change"
 
 
+@pytest.mark.slow
 @follows(PAGE, "Check a change")
 def test_a_change_of_values_is_compared_and_validated(guide, team):
     files = {**FILES, "specs/chat.yaml": DECLARATION, "specs/chat-values.yaml": "tag: old"}

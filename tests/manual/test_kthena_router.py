@@ -1,5 +1,7 @@
 """Follow the guide to Kthena's router as far as the output branch. The router runs in tests/upstream."""
 
+import pytest
+
 from tests.manual.guide import follows
 from tests.manual.rollout_pages import (
     approve,
@@ -10,6 +12,8 @@ from tests.manual.rollout_pages import (
     published,
     revision_rollout,
 )
+
+pytestmark = pytest.mark.slow
 
 PAGE = "guides/kthena-router.md"
 FILES = {name: example(f"12/{name}") for name in ("chat.yaml", "route.yaml", "server.yaml")}

@@ -89,7 +89,6 @@ def test_the_set_up_has_at_most_eight_commands():
 
 
 @follows("start/production.md")
-@pytest.mark.sampled(1)
 def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, production, tmp_path):
     old_owner = production.sync_folder("models", "models")
     production.until(lambda: len(production.pods()) == 4)
@@ -130,7 +129,6 @@ def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, productio
 
 
 @follows("start/production.md", *SET_UP)
-@pytest.mark.sampled(1)
 def test_a_sync_tool_that_does_not_know_the_repository_gets_access(guide, production, tmp_path):
     guide.remaining[1] = replace(guide.remaining[1], shown=())  # no workload runs yet
     with production.service(install(guide, production, tmp_path)):

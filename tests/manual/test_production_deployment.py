@@ -51,7 +51,6 @@ def team(request, guide, populated, tmp_path):
 
 
 @follows("start/production.md", *SET_UP)
-@pytest.mark.repeats("tests/reconcile/test_clients_path.py")
 def test_hand_over_new_port_and_blocked_abort_fail_no_request(guide, team, tmp_path):
     old_owner = team.sync_folder("models", "models")
     team.until(lambda: team.call() == {"1"})
@@ -101,7 +100,6 @@ def run_old_pass(old, team, settings):
 
 
 @follows("start/production.md", *SET_UP)
-@pytest.mark.repeats("tests/reconcile/test_clients_path.py")
 def test_a_rollout_of_the_last_release_finishes_after_the_upgrade(guide, team, tmp_path):
     upgrade_during_rollout("0.4.0", guide, team, tmp_path)
 

@@ -2,12 +2,15 @@
 
 import re
 
+import pytest
 import yaml
 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.forge.commands.syntax import parse_command
 from tests.manual.guide import DOCS, follows
 from tests.project.checkout import ROOT
+
+pytestmark = pytest.mark.slow
 
 PAGE = (DOCS / "guides/pull-requests.md").read_text(encoding="utf-8")
 

@@ -2,11 +2,14 @@
 
 import re
 
+import pytest
 import yaml
 
 from tests.cli.shell import start_process
 from tests.manual.guide import follows
 from tests.manual.rollout_pages import block, example, problem_codes, revision_rollout
+
+pytestmark = pytest.mark.slow
 
 PAGE = "experimental/router-api.md"
 

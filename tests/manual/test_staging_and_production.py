@@ -1,8 +1,12 @@
 """Follow the guide to environments, with two overlays of the base of example 03."""
 
+import pytest
+
 from tests import gitrepo
 from tests.manual.guide import follows
 from tests.manual.rollout_pages import example
+
+pytestmark = pytest.mark.slow
 
 
 def environments_with_gates(team):

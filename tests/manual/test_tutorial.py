@@ -2,10 +2,13 @@
 
 import re
 
+import pytest
 import yaml
 
 from tests import gitrepo
 from tests.manual.guide import follows
+
+pytestmark = pytest.mark.slow
 
 
 @follows("start/tutorial.md")

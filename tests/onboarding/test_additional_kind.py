@@ -17,6 +17,8 @@ from tests.kinds.registration import load_released_kind, registered
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import policy
 
+pytestmark = pytest.mark.slow
+
 SPEC = leader_worker_set("vllm/vllm-openai:v1").replace(
     "  annotations: {gitops-rollout.io/policy: steps}\n", ""
 )

@@ -19,6 +19,8 @@ from tests.onboarding.cluster import create
 from tests.onboarding.cluster import namespace as namespace  # noqa: PLC0414
 from tests.source.capacity_specs import ENGINE, KINDS, NO_SURGE, on_nodes, workload
 
+pytestmark = pytest.mark.slow
+
 ROUTE = ("--gateway", "edge", "--gateway-implementation", "istio")
 GPU = "nvidia.com/gpu"
 TWO_GPUS = [{**ENGINE, "resources": {"limits": {GPU: 2}}}]
@@ -56,7 +58,6 @@ def test_accepted_downtime_is_written_only_where_no_gpu_is_spare(user, kind):
     assert "STEPS" not in str(user("validate", "specs", "-o", "json").json["warnings"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("answer", "is_written"), [(b"y\n", True), (b"\n", False)])
 def test_terminal_is_asked_about_downtime(user, answer, is_written):
     user.has({"specs/chat.yaml": yaml.dump(workload("ModelServing", 1))})

@@ -10,6 +10,8 @@ from tests.cli.shell import run
 from tests.onboarding.specs import serving
 from tests.servers import canned_http
 
+pytestmark = pytest.mark.slow
+
 
 def new_files(user):
     return gitrepo.git(user.checkout, "status", "--porcelain").splitlines()

@@ -17,6 +17,8 @@ from tests.cli.shell import run
 from tests.onboarding.specs import serving
 from tests.project.checkout import build_kustomization
 
+pytestmark = pytest.mark.slow
+
 URL = "https://git.example.com:3000/team/specs.git"
 LOGIN = {"passwordFile": "/home/ada/token"}
 PIPELINE = {

@@ -80,6 +80,7 @@ def flux_layout(app):
     }
 
 
+@pytest.mark.slow
 def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
     files = flux_layout(server(image="vllm/vllm-openai:${TAG}"))
     user.has(files)
@@ -95,6 +96,7 @@ def test_overlay_has_the_changes_of_a_sync_object_and_its_parent(user):
     assert holds(user.init("--dry-run")) == {"chat:commonMetadata"}
 
 
+@pytest.mark.slow
 def test_installation_has_the_variables_also_without_a_cluster(user):
     secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: hub}\nstringData: {token: '${TOKEN}'}\n"
     user.has(flux_layout(server() + secret))
@@ -106,6 +108,7 @@ def test_installation_has_the_variables_also_without_a_cluster(user):
     }
 
 
+@pytest.mark.slow
 def test_outermost_kustomization_stands_in_for_a_missing_bootstrap_object(user):
     patch = {"patch": flux("chat", "chat", targetNamespace="ai")}
     user.has(
@@ -208,6 +211,7 @@ def application_set(generator, source):
     )
 
 
+@pytest.mark.slow
 def test_each_application_of_a_local_chart_is_a_release(user):
     source = {"path": "charts/llm", "helm": {"values": "image: vllm/vllm-openai:{{name}}"}}
     user.has(
@@ -250,6 +254,7 @@ resources:
 TUNED = server(envFrom=[{"configMapRef": {"name": "tuning"}}])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("entry", "files"),
     [
@@ -312,6 +317,7 @@ def test_each_cluster_gets_its_own_overlay_and_pipeline(user):
         assert image_of(build(f"rollout-overlays/chat/{site}/kustomize")["Deployment", "chat"]).endswith(site)
 
 
+@pytest.mark.slow
 def test_argo_cd_s_kustomize_options_are_reproduced(user):
     options = {
         "images": ["vllm/vllm-openai=mirror.test:5000/vllm-openai:v3"],
@@ -336,6 +342,7 @@ def test_argo_cd_s_kustomize_options_are_reproduced(user):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_edited", [False, True])
 def test_plain_init_adds_a_new_application_after_the_old_owner_is_gone(user, is_edited):
     user.has(

@@ -55,6 +55,7 @@ def propose_for(user, image, args=(), options=(), namespace="serving"):
     return {check["preset"]: check.get("engine") for check in checks}, " ".join(workload["notes"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("image", "args", "checks", "words"),
     [

@@ -19,6 +19,8 @@ from tests.onboarding.specs import (
 )
 from tests.reconcile.support.specs import config, policy
 
+pytestmark = pytest.mark.slow
+
 
 def chart(folder, template, values="image: vllm:1\n"):
     return {
@@ -78,7 +80,6 @@ def test_unrelated_files_change_nothing_that_init_writes(user, additions):
     assert_ignored(user, additions)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("tools")
 @pytest.mark.skipif(not LONG, reason="the test above has hundreds; set GITOPS_ROLLOUT_LONG=1")
 def test_five_thousand_unrelated_files_change_nothing_either(user):

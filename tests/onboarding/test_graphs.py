@@ -12,6 +12,8 @@ from gitops_rollout.passthrough import selectors
 from tests import gitrepo
 from tests.onboarding.proposals import finish_and_abort, with_new_variable
 
+pytestmark = pytest.mark.slow
+
 GATEWAY = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
 LONG_NAME = "chat-with-a-name-that-leaves-no-room-at-all"
 
@@ -153,7 +155,6 @@ PICKER = part(
 )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "mode", "settings"),
     [
@@ -164,7 +165,6 @@ PICKER = part(
     ],
     ids=["grove", "lws", "picker", "untyped"],
 )
-@pytest.mark.sampled(2)
 def test_proposed_canary_finishes_and_aborts(user, value, mode, settings):
     user.has(files(value))
     (workload,) = user.init("--dynamo", mode.value, *GATEWAY)["workloads"]

@@ -17,7 +17,6 @@ UNKNOWN_GATEWAY = {"ROUTE_TIMEOUT_MISSING"}
 @pytest.mark.slow
 @pytest.mark.parametrize("fate", ["healthy", "slow"])
 @pytest.mark.parametrize(("strategy", "route"), [("groups", False), ("Parallel", True), ("NewGraph", True)])
-@pytest.mark.sampled(1)
 def test_good_revision_finishes_and_slow_one_is_rolled_back(strategy, route, fate, server, tmp_path):
     case = Case(strategy, fate, route, soak=True, checks=True, automatic=True)
     with prometheus.serve(tmp_path, {}) as url:

@@ -8,6 +8,8 @@ from tests import gitrepo
 from tests.onboarding.specs import GRAPH, MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
 from tests.project.checkout import ROOT
 
+pytestmark = pytest.mark.slow
+
 
 def run_all(user):
     for pipeline in user.pipelines:

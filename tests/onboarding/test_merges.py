@@ -90,7 +90,6 @@ def test_abort_without_a_cluster_needs_no_merge(user, strategy):
     ][: None if LONG else 1],
     ids=str,
 )
-@pytest.mark.repeats("tests/manual/test_production.py")
 def test_merges_with_a_cluster(case, flags, merges, server, tmp_path):
     with prometheus.serve(tmp_path, {}) as url:
         journey = ProposedJourney(case, server, tmp_path, Exporter(url), flags).run()

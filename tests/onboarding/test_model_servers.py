@@ -145,6 +145,7 @@ def test_deployment_with_its_own_policy_keeps_it(user):
     assert ([found["name"] for found in proposal["workloads"]], proposal["files"]) == (["chat"], {})
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("tools")
 @pytest.mark.parametrize(
     "files",

@@ -15,6 +15,8 @@ from tests.reconcile.support.deployments import deployment
 from tests.reconcile.support.services import rollout, service
 from tests.reconcile.support.specs import policy
 
+pytestmark = pytest.mark.slow
+
 PIPELINE = {
     "source": {"url": "https://git.test/specs", "paths": ["specs"]},
     "output": {"url": "https://git.test/output"},

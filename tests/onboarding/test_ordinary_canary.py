@@ -10,6 +10,8 @@ from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import graph, model_serving, service
 from tests.reconcile.support.world import list_warnings
 
+pytestmark = pytest.mark.slow
+
 IMAGE = "vllm/vllm-openai:v1.0.0"
 SERVICE = {"specs/service.yaml": service({"app": "chat"})}
 

@@ -10,6 +10,7 @@ from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING
 ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("routes", [[ROUTE], []], ids=["own route", "new route"])
 def test_the_existing_picker_becomes_the_template(user, routes):
     workload = propose(user, SERVING, PICKER, PLUGINS, POOL, *routes, options=ISTIO)

@@ -9,6 +9,8 @@ from tests.onboarding.specs import AUTOSCALER, GRAPH, MODEL_ROUTE, MODEL_SERVER,
 from tests.reconcile.support.specs import policy, routed
 from tests.traffic import shared_specs
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("replicas", "steps", "surge"),

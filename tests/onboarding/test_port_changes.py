@@ -64,7 +64,6 @@ COMMITS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMMITS)
-@pytest.mark.sampled(3)
 def test_each_revision_is_reached_on_its_own_port(user, tmp_path_factory, name):
     before, after = ({"specs/all.yaml": "---\n".join(texts)} for texts in COMMITS[name])
     user.write(before)

@@ -31,7 +31,6 @@ def read_graphs():
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("options", [GATEWAY, []], ids=["gateway", "service"])
-@pytest.mark.sampled(1)
 def test_real_graphs_get_a_canary_that_finishes_and_aborts(user, mode, options, monkeypatch):
     monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=5))
     graphs = dict(list(read_graphs().items())[:: 1 if LONG else 60])

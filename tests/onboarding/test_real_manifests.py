@@ -16,6 +16,8 @@ from tests.drawn import LONG
 from tests.onboarding.user import User
 from tests.shared import shared
 
+pytestmark = pytest.mark.slow
+
 MANIFESTS = (
     "kthena/docs/kthena/docs/assets/examples/model-serving/gpu-kvcache-aware-sglang.yaml",
     "kthena/examples/model-serving/sglang-pd-disaggregation.yaml",
@@ -47,7 +49,6 @@ def assert_canary_gate(user, workload):
 
 
 @pytest.mark.parametrize("manifest", MANIFESTS, ids=lambda manifest: manifest.rpartition("/")[2])
-@pytest.mark.sampled(3)
 def test_with_single_passes(user, manifest):
     workload = initialize(user, manifest)
     user("once")
@@ -65,7 +66,6 @@ def wait_for(condition):
         time.sleep(0.5)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("user")
 def test_with_the_service(tmp_path, monkeypatch):
     """They run side by side, because each waits for its service's next poll."""

@@ -54,6 +54,7 @@ def test_every_setup_has_an_expectation():
     assert {folder.name for folder in SERVERS.iterdir() if folder.is_dir()} == {*CANARIES, *REASONS, "crds"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*REASONS, *AUTOSCALED])
 def test_server_without_a_canary_gets_its_reason(user, name):
     load(user, name)
@@ -82,7 +83,6 @@ def assert_valid_and_finishing(user, objects, proposal):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(CANARIES.keys() - {*AUTOSCALED}))
-@pytest.mark.sampled(4)
 def test_canary_without_a_cluster(user, name):
     objects = load(user, name)
     proposal = user.init()
@@ -92,7 +92,6 @@ def test_canary_without_a_cluster(user, name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CANARIES)
-@pytest.mark.sampled(2)
 def test_probed_canary_with_a_cluster(user, monkeypatch, name):
     monkeypatch.setattr(proposing, "read_cluster", lambda _: ClusterFacts())
     objects = load(user, name)

@@ -7,6 +7,8 @@ import pytest
 from tests.cli.shell import run
 from tests.onboarding.specs import GRAPH, overlays, serving
 
+pytestmark = pytest.mark.slow
+
 GATEWAY = ("--gateway", "gateways/edge")
 TWO = {"specs/chat.yaml": GRAPH, "specs/coder.yaml": GRAPH.replace("chat", "coder")}
 

@@ -16,6 +16,8 @@ from tests.reconcile.support.deployments import deployment
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
 from tests.shared import shared
 
+pytestmark = pytest.mark.slow
+
 OBSERVED = ("--context", "test", "--prometheus", "http://127.0.0.1:9")
 GATEWAY = ("--gateway", "gateways/edge", "--gateway-implementation", "istio")
 BY_NAME = {"modelserving.volcano.sh/name": "chat"}

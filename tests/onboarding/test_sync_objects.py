@@ -7,6 +7,8 @@ import pytest
 from tests.onboarding.manifests import argo, document, flux, holds
 from tests.onboarding.specs import serving
 
+pytestmark = pytest.mark.slow
+
 UNPLACED = re.sub(r"\n *namespace: serving|, namespace: serving", "", serving())
 WEB = """\
 apiVersion: apps/v1

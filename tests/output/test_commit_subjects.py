@@ -1,10 +1,14 @@
 """The subject of an output commit describes what really happened, and blames no manual edit wrongly."""
 
+import pytest
+
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.output.reverts import restore_older_folders
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
+
+pytestmark = pytest.mark.slow
 
 
 def test_subjects_of_a_parallel_rollout_name_the_replica_count(world: World) -> None:

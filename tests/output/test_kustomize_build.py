@@ -12,6 +12,8 @@ from tests.reconcile.support.specs import config, serving
 from tests.reconcile.support.world import World
 from tests.source.source_repo import kustomize_runner
 
+pytestmark = pytest.mark.slow
+
 
 def build(world: World, folder: str) -> list[dict[str, Any]]:
     """Build a folder of a fresh clone."""

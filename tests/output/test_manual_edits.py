@@ -9,6 +9,8 @@ from tests import gitrepo
 from tests.reconcile.support.specs import config, serving
 from tests.reconcile.support.world import World, codes, image, partition
 
+pytestmark = pytest.mark.slow
+
 FOLDER = "rollouts/serving/chat"
 USER_FILES = {
     "README.md": "ours",
@@ -65,7 +67,6 @@ def test_a_removed_workload_takes_exactly_its_own_files_with_it(published: World
 
 @pytest.mark.parametrize("file", ["modelserving.yaml", "kustomization.yaml", "revisions"])
 @pytest.mark.parametrize("content", [b"kind: Other\n", b"", b"\xff\xfe", None])
-@pytest.mark.sampled(5)
 def test_a_manual_edit_is_reverted_by_a_commit_that_says_so(
     published: World, file: str, content: bytes | None
 ) -> None:

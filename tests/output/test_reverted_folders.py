@@ -13,6 +13,8 @@ from tests.prepared import committed_once
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 OBJECT = f"{FOLDER}/capacity/modelserving.yaml"
 
 

@@ -17,6 +17,8 @@ from tests.programs import program
 from tests.reconcile.support.world import World, codes
 from tests.source.kustomize.support import deployment, dump, generator, manifest, model_serving, pod_spec
 
+pytestmark = pytest.mark.slow
+
 DEFAULT_NAMESPACE = "home"
 CLUSTER_KINDS = {"ClusterRole", "ClusterWidget", "CustomResourceDefinition", "Tenant"}
 AWKWARD_DATA = {"on": "yes", "octal": "012", "float": "1e3", "date": "2027-01-02", "lines": "a: 👋\n b\n"}

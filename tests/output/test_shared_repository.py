@@ -6,6 +6,8 @@ from tests import gitrepo
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 PLACES = [("prod", "rollouts"), ("main", "prod"), ("main", "clusters/prod"), ("env/prod", "rollouts")]
 
 
@@ -16,7 +18,6 @@ def output_of_gate(world: World, gate: str) -> str:
 
 
 @pytest.mark.parametrize(("branch", "root"), PLACES)
-@pytest.mark.sampled(2)
 def test_two_pipelines_in_one_repository_roll_out_independently(world: World, branch: str, root: str) -> None:
     prod = world.beside("prod", branch, root)
     world.commit({"specs/chat.yaml": serving()})

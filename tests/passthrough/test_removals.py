@@ -2,10 +2,14 @@
 
 import re
 
+import pytest
+
 from gitops_rollout.report.workload_view import view_of
 from tests.passthrough.manifests import exposed_workload, manifest, route, service
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import codes
+
+pytestmark = pytest.mark.slow
 
 CHAT = {"service-chat", "httproute.gateway.networking.k8s.io-chat"}
 

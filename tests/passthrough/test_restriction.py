@@ -84,6 +84,7 @@ def test_diff_uses_the_settings_in_the_current_folder(restrict, diff):
     assert diff(serving() + ROLE, serving()).code == 0
 
 
+@pytest.mark.slow
 def test_restricting_a_pipeline_deletes_nothing_and_abort_still_works(world):
     world.commit({"specs/chat.yaml": serving(), "specs/notes.yaml": config(), "specs/role.yaml": ROLE})
     world.poll()

@@ -39,6 +39,7 @@ def run(stable, candidate, probe=COMPARING):
     return result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("again", "new", "is_changed"), [(0.8, 0.77, False), (0.8, 0.7, True), (0.72, 0.7, False)]
 )
@@ -99,7 +100,6 @@ def test_only_other_weights_are_another_model(command, names_weights):
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("policy", "change", "merges"),
     [
@@ -124,7 +124,6 @@ def test_changed_answers_wait_for_a_merge(owner, policy, change, merges):
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(1)
 @pytest.mark.parametrize(
     ("gate", "change", "merges"),
     [
@@ -141,7 +140,6 @@ def test_approved_model_or_skipped_comparison_adds_no_merge(owner, gate, change,
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(1)
 @pytest.mark.parametrize("policy", [{"strategy": "Recreate", "renames": None}, {"capacity": DOWNTIME}])
 def test_after_a_downtime_the_candidate_serves_and_the_change_stays_visible(owner, policy):
     owner.adopt(**POLICY, **policy, gate="Automatic")

@@ -34,6 +34,7 @@ def probe_engines(*engines, **options):
         return probe_ports([stack.enter_context(serve_engine(engine)) for engine in engines], **options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("stable", "candidate", "answer", "words"),
     [
@@ -86,6 +87,7 @@ def test_hung_candidate_fails(fault, words):
     assert (result.answer, words in result.description) == (NO, True), result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("probe", "stable", "candidate", "answer", "words"),
     [

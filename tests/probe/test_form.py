@@ -14,6 +14,8 @@ from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from tests.bench.answers import CHANGED, CHAT, NO_TOOLS, REASONER, TAGGED, Model, connect, probe_models
 
+pytestmark = pytest.mark.slow
+
 
 class Spy:
     """A model that keeps the bodies of its requests. It stops serving once one has the field `dies_of`."""
@@ -37,7 +39,6 @@ def declare(names):
 
 @pytest.mark.parametrize("stops_first", [False, True])
 @pytest.mark.parametrize("name", CHANGED)
-@pytest.mark.sampled(20)
 def test_change_fails_until_the_advised_line_is_written(name, stops_first):
     stable, candidate, names = CHANGED[name]
     result = probe_models(stable, candidate, 1, stops_first=stops_first)

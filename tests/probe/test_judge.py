@@ -15,6 +15,8 @@ from gitops_rollout.rollout.state.facts import Answer
 from tests.probe.support import probe_ports
 from tests.servers.engine import Engine, serve_engine
 
+pytestmark = pytest.mark.slow
+
 
 def judge(stable, candidate, probe=None, models=("chat",)):
     """Probe two functions that each return the next reply. Return the result and the number of pairs."""
@@ -34,7 +36,6 @@ def answer(first_token=0.2, decode=0.4, tokens=16, content="yes"):
 
 
 @pytest.mark.parametrize("ratio", [2, 3])
-@pytest.mark.sampled(1)
 def test_identical_revision_does_not_fail_by_chance(ratio):
     draw = Random(1)
     request = ProbeRequest("mine", Api.CHAT, json.dumps({"messages": []}), expect=Expectation(contains="yes"))

@@ -43,6 +43,7 @@ def test_sound_candidate_gets_300_requests_and_at_most_8_at_a_time():
     assert (found.answer, found.requests, sum(sizes), max(sizes)) == (Answer.YES, 300, 300, 8)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault", [ERROR, HANG, Reply(status=503), Reply(defect="does not finish its answer")]
 )
@@ -90,6 +91,7 @@ def probe(kind, circumstances=None, **settings):
     return found, len(engines[1].received) - len(engines[0].received)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [{}, EMBEDS])
 def test_only_the_candidate_gets_the_load(kind):
     found, extra = probe(kind, load_test=True)

@@ -15,6 +15,8 @@ from tests.servers import llama
 from tests.servers.other_engines import Ollama, SGLang
 from tests.servers.ports import reserve_port
 
+pytestmark = pytest.mark.slow
+
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
 
 

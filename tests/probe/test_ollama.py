@@ -21,9 +21,9 @@ def _no_pauses(monkeypatch):
     monkeypatch.setattr(client, "_PAUSE_SECONDS", 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["broken", "unloadable"])
 @pytest.mark.parametrize(("model", "loaded"), [(CHAT, []), (OLD, []), (OLD, [CHAT]), (ADDED, [CHAT])])
-@pytest.mark.sampled(8)
 def test_dead_model_does_not_pass(compare, model, loaded, fault, request):
     result = compare(Ollama(STORE, [*loaded]), Ollama((ADDED, *STORE), **{fault: (model,)}))
     if model == OLD and request.node.callspec.params["compare"] == "stable stops first":
@@ -34,11 +34,13 @@ def test_dead_model_does_not_pass(compare, model, loaded, fault, request):
     assert f"of {model}:" in result.description
 
 
+@pytest.mark.slow
 def test_old_model_that_never_loaded_fails_no_revision(compare):
     result = compare(Ollama(STORE, unloadable=(OLD,)), Ollama(STORE, unloadable=(OLD,)))
     assert (result.answer, f"not tested: {OLD}" in result.description) == (YES, True)
 
 
+@pytest.mark.slow
 def test_new_model_comes_first_and_the_one_in_use_stays_loaded(compare):
     stable = Ollama(STORE, [CHAT])
     candidate = Ollama((*STORE, ADDED, "large:cloud", "junk:1b"), slots=9)
@@ -46,6 +48,7 @@ def test_new_model_comes_first_and_the_one_in_use_stays_loaded(compare):
     assert (candidate.loads, candidate.loaded, stable.loads) == ([ADDED, EMBED, OLD, CHAT], [CHAT], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("model", "answer"), [(OLD, YES), (EMBED, UNKNOWN)])
 def test_model_that_stable_cannot_load_either_holds_only_if_it_is_the_newest(model, answer):
     with serve(Ollama(STORE, unloadable=(model,))) as old, serve(Ollama(STORE, unloadable=(model,))) as new:
@@ -53,6 +56,7 @@ def test_model_that_stable_cannot_load_either_holds_only_if_it_is_the_newest(mod
     assert (result.answer, model in result.description) == (answer, True)
 
 
+@pytest.mark.slow
 def test_verdict_names_the_models_beyond_the_budget(compare, monkeypatch):
     monkeypatch.setattr(extra_models, "_MAX_SECONDS", 0)
     monkeypatch.setattr(extra_models, "_MAX_SECONDS_IN_DOWNTIME", 0)
@@ -67,14 +71,15 @@ def test_new_model_beyond_the_budget_holds(monkeypatch):
     assert (result.answer, "not tested: second:1b" in result.description) == (UNKNOWN, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loaded", [CHAT, OLD, ADDED])
-@pytest.mark.sampled(3)
 def test_candidate_with_users_keeps_its_model(compare, loaded):
     candidate = Ollama((*STORE, ADDED), [loaded])
     result = compare(Ollama(STORE, [CHAT]), candidate, has_users=True)
     assert (result.answer, result.requests, candidate.loaded, candidate.loads) == (YES, 1, [loaded], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compare", ["side by side"], indirect=True)
 @pytest.mark.parametrize(("loaded", "loads"), [([CHAT], 1), ([], 3)])
 def test_shared_gpu_gets_no_further_model_while_stable_serves(compare, loaded, loads):
@@ -89,11 +94,11 @@ def test_empty_stable_lets_only_a_sound_candidate_pass(compare):
     assert compare(Ollama(()), Ollama(STORE, broken=(CHAT,))).answer is UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tells", "words"),
     [(("context_length",), "512 tokens instead of 4096"), (("usage",), "truncates"), ((), "recalls nothing")],
 )
-@pytest.mark.sampled(3)
 def test_shorter_context_must_be_declared(compare, tells, words):
     pods = Ollama(STORE, tells=tells), Ollama(STORE, tells=tells, context=512)
     result = compare(*pods)
@@ -103,6 +108,7 @@ def test_shorter_context_must_be_declared(compare, tells, words):
     assert compare(*pods, replace(declared, context_length=2048)).answer is NO
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "options", "answer", "words"),
     [

@@ -15,6 +15,8 @@ from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.rollout.state.facts import Answer
 from tests.bench.answers import BAD, CHAT, GOOD, MARKS, REASONER, Model, connect, probe_models
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("name", GOOD)
 def test_good_candidate_passes(name):

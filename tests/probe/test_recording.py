@@ -11,6 +11,8 @@ from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from tests.probe.support import with_request
 from tests.servers.engine import Engine, serve_engine
 
+pytestmark = pytest.mark.slow
+
 PROBE = with_request(padding=100, contains="two")
 KEY = "a-long-s3cret"
 

@@ -14,6 +14,8 @@ from tests.programs import program
 from tests.project.checkout import ROOT, build_kustomization, path_id
 from tests.project.overlays import SERVICES
 
+pytestmark = pytest.mark.slow
+
 NAME = "gitops-rollout"
 IMAGE = {"repository": "registry.example.com/gitops-rollout"}
 

@@ -40,6 +40,12 @@ def normalize_name(name: str) -> str:
     [
         "demo",
         "test",
+        "test-ci",
+        "test-changed",
+        "test-slow",
+        "test-image",
+        "test-release",
+        "ci-rank",
         "test-wheel",
         "test-oldest",
         "programs",
@@ -69,26 +75,19 @@ def test_make_knows_the_target(target: str) -> None:
 
 
 @pytest.mark.parametrize("has_outside_data", [True, False])
-def test_ci_runs_the_readme_s_tests_and_the_canary_with_or_without_outside_data(tmp_path, has_outside_data):
+def test_ci_runs_the_readme_s_tests_the_wheel_and_the_list_with_or_without_outside_data(
+    tmp_path, has_outside_data
+):
     checkout = tmp_path / "checkout"
     (checkout / ".ci").mkdir(parents=True)
-    for name in (".ci/run", ".ci/oldest-dependencies", "pyproject.toml"):
-        shutil.copy(ROOT / name, checkout / name)
+    shutil.copy(ROOT / ".ci/run", checkout / ".ci/run")
     (checkout / "Makefile").write_text("%:\n\t@echo $@\n")
     if has_outside_data:
         (tmp_path / "shared").mkdir()
     result = run(checkout, ".ci/run")
     assert result.returncode == 0
-    assert {"test", "test-slow", "test-wheel", "test-oldest", "canary"} <= set(result.stdout.split())
-
-
-def test_ci_tests_the_oldest_dependencies_again_when_a_range_changes(tmp_path):
-    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / "Makefile").write_text("%:\n\t@echo $@\n")
-    (tmp_path / ".ci/oldest-passed.txt").write_text("pyyaml>=6.0.4,<7\n")
-    for lowest, runs in (("6.0.4", False), ("6.0.1", True)):
-        (tmp_path / "pyproject.toml").write_text(f'dependencies = [\n    "pyyaml>={lowest},<7",\n]\n')
-        assert ("test-oldest" in run(tmp_path, ".ci/run").stdout.split()) == runs
+    tests = {word for word in result.stdout.split() if word.startswith(("test", "canary"))}
+    assert tests == {"test", "test-wheel", "test-ci"}
 
 
 def test_the_trial_takes_its_context_only_from_the_command_line():
@@ -124,22 +123,22 @@ def test_examples_are_fixed_unless_a_seed_is_given_and_a_fresh_seed_can_be_repea
 def test_a_failing_check_fails_ci(tmp_path: Path) -> None:
     (tmp_path / ".ci").mkdir()
     (tmp_path / ".ci/run").write_bytes((ROOT / ".ci/run").read_bytes())
-    parts = "programs prometheus browser dynamo base"
-    (tmp_path / "Makefile").write_text(f'{parts}:\ntest:\n\t@echo "== 1 failed, 2 passed in 1s =="; exit 1\n')
+    (tmp_path / "Makefile").write_text(
+        '%:\n\t@true\ntest:\n\t@echo "== 1 failed, 2 passed in 1s =="; exit 1\n'
+    )
     result = run(tmp_path, "bash", ".ci/run")
     assert result.returncode != 0
     assert result.stdout.splitlines()[-1] == "== 1 failed, 2 passed in 1s =="
 
 
-@pytest.mark.parametrize("failing", ["test-wheel", "test-slow tests/simulate"])
+@pytest.mark.parametrize("failing", ["test-wheel", "test-ci"])
 def test_a_failure_beside_another_stage_fails_ci(tmp_path, failing):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    recipe = f'[ "$(strip $@ $(TESTS))" != "{failing}" ] || {{ echo "== 1 failed in $@ =="; exit 1; }}'
+    recipe = f'[ "$@" != "{failing}" ] || {{ echo "== 1 failed in $@ =="; exit 1; }}'
     (tmp_path / "Makefile").write_text(f"%:\n\t@{recipe}\n")
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
     result = run(tmp_path, ".ci/run")
     assert result.returncode != 0
-    assert result.stdout.splitlines()[-1] == f"== 1 failed in {failing.split()[0]} =="
+    assert result.stdout.splitlines()[-1] == f"== 1 failed in {failing} =="
 
 
 def test_the_pinned_version_of_each_direct_dependency_is_within_its_range():

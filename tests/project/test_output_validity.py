@@ -22,6 +22,8 @@ from tests.reconcile.support.world import World
 from tests.shared import shared
 from tests.traffic.gateway_api.objects import CHECKS, CRDS
 
+pytestmark = pytest.mark.slow
+
 Objects: TypeAlias = dict[tuple[str, str, str], Any]
 """Objects by kind, namespace and name."""
 PARTS: dict[tuple[tuple[Path, bytes], ...], Objects] = {}
@@ -102,7 +104,6 @@ def with_defaults(shape: Any, value: Any) -> Any:
 
 
 @pytest.mark.parametrize("stop", SNAPSHOTS, ids=snapshot_id)
-@pytest.mark.sampled(12)
 def test_kubectl_builds_every_part_alone_and_the_root_is_all_of_them(stop: Path) -> None:
     alone = [obj for path in parts(stop / "rollouts") for obj in build_part(path).values()]
     assert build_indexed(stop / "rollouts") == by_name(alone)
@@ -110,7 +111,6 @@ def test_kubectl_builds_every_part_alone_and_the_root_is_all_of_them(stop: Path)
 
 @pytest.mark.parametrize("half", ["capacity", "traffic"])
 @pytest.mark.parametrize("stop", SNAPSHOTS, ids=snapshot_id)
-@pytest.mark.sampled(18)
 def test_aggregate_contains_the_capacity_or_traffic_of_every_workload(stop: Path, half: str) -> None:
     halves = [obj for path in (stop / "rollouts").glob(f"*/*/{half}") for obj in build_part(path).values()]
     aggregate = stop / "rollouts" / f"_{half}"

@@ -15,6 +15,7 @@ from tests.programs import program
 from tests.project.checkout import ROOT, checkout_files, path_id
 
 WORKFLOWS = [ROOT / f".github/workflows/{name}.yml" for name in ("tests", "nightly", "release")]
+AS_ROOT = 'sudo --preserve-env env "PATH=$PATH" '
 ASSETS = ("dist/gitops_rollout-1.2.3-py3-none-any.whl", "dist/gitops-rollout-1.2.3.tgz")
 
 
@@ -57,9 +58,22 @@ def test_a_workflow_only_calls_make_targets_and_only_publishing_may_write(path):
         for line in {
             script.replace("${{ matrix.target }}", target) for script in scripts for target in targets
         }:
-            command, *arguments = shlex.split(line)
+            command, *arguments = shlex.split(line.removeprefix(AS_ROOT))
             assert command == "make"
             assert run(ROOT, "make", "--dry-run", *arguments).returncode == 0, line
+
+
+def test_the_nightly_workflow_has_every_part_of_the_long_suite_and_a_release_waits_for_it():
+    _, nightly, release = (yaml.safe_load(path.read_text("utf-8"))["jobs"] for path in WORKFLOWS)
+    targets = [
+        *nightly["test"]["strategy"]["matrix"]["target"],
+        *nightly["as-root"]["strategy"]["matrix"]["target"],
+    ]
+    assert {target.split()[0] for target in targets} == {"test-slow", "test-oldest", "test-image", "canary"}
+    shards = [target.partition("SHARD=")[2] for target in targets if target.startswith("test-slow")]
+    assert shards == [f"{number}/{len(shards)}" for number in range(1, len(shards) + 1)]
+    awaited = {release[name]["uses"] for name in release["publish"]["needs"]}
+    assert awaited == {"./.github/workflows/tests.yml", "./.github/workflows/nightly.yml"}
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from tests.reconcile.support.authors import commit_as, reading_notes
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World, key
 
+pytestmark = pytest.mark.slow
+
 CHAT = "specs/chat.yaml"
 NEW = serving(image="engine:2")
 README = {"README.md": "words"}

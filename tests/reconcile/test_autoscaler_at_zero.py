@@ -10,7 +10,6 @@ from tests.takeover.team import manifest
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("tag", "woken"), [("new", "new"), ("garbage", "old")])
-@pytest.mark.sampled(1)
 def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(tmp_path, monkeypatch, tag, woken):
     counts = {"chat": 0}
 

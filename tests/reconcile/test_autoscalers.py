@@ -1,8 +1,11 @@
 """An autoscaler of the source is published with the name of its workload's current object."""
 
+import pytest
 import yaml
 
 from tests.reconcile.support.specs import policy, serving
+
+pytestmark = pytest.mark.slow
 
 PARALLEL = "{strategy: Parallel, renames: Accepted, steps: [100%]}"
 FILE = "rollouts/serving/_others/scaledobject.keda.sh-chat.yaml"

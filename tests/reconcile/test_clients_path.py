@@ -8,6 +8,8 @@ from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import deployment, dump, list_pods
 from tests.reconcile.support.services import rollout, service
 
+pytestmark = pytest.mark.slow
+
 FORCE = Command(CommandKind.ABORT, force=True)
 BALANCED = service({"app": "chat"}, type="LoadBalancer", loadBalancerClass="service.k8s.aws/nlb")
 

@@ -10,6 +10,8 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, key
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("a", "b", "c", "d")
 
 

@@ -17,6 +17,8 @@ from tests.reconcile.support.services import model_serving, rollout, service
 from tests.reconcile.support.world import codes
 from tests.takeover.team import merge_all
 
+pytestmark = pytest.mark.slow
+
 OTHERS = "rollouts/serving/_others/deployment.apps-chat.yaml"
 OPT_IN = {"specs/rollout.yaml": rollout("Deployment", "Service/chat")}
 OPT_OUT = {"specs/rollout.yaml": None}

@@ -11,6 +11,8 @@ from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import RepositoryWrapper, World, image, unwrapped
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def asked(world: World) -> World:

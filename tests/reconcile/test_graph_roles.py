@@ -14,6 +14,8 @@ from tests.kinds.dynamograph.role_manifests import IMAGE, NAMED, alpha, beta, by
 from tests.kinds.modelserving.manifests import pod
 from tests.simulate.support.graph_runs import CLUSTER, WHOLE
 
+pytestmark = pytest.mark.slow
+
 
 def published_graph(world):
     (path,) = (path for path in world.tree() if path.endswith("/dgd.yaml"))

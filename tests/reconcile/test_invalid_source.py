@@ -11,6 +11,8 @@ from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, codes, image, partition
 
+pytestmark = pytest.mark.slow
+
 BROKEN = "}{ not yaml"
 BAD: Mapping[str, str | bytes] = {
     "unreadable": BROKEN,
@@ -38,7 +40,6 @@ def test_a_bad_spec_keeps_its_last_state_and_others_go_on(world: World, bad: str
 
 
 @pytest.mark.parametrize("bad", BAD)
-@pytest.mark.sampled(3)
 def test_the_rollout_of_a_bad_spec_goes_on(world: World, bad: str) -> None:
     merged_gate(world)
     world.settle()

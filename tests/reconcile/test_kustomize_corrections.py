@@ -96,6 +96,7 @@ def commit_chat(world, *, generated, image="engine:1", gate="gate: Merge"):
     return world.settle()
 
 
+@pytest.mark.slow
 def test_following_a_rename_takes_a_gate(world):
     commit_chat(world, generated=False)
     commit_chat(world, generated=True)

@@ -6,6 +6,8 @@ from tests import gitrepo
 from tests.reconcile.support.specs import routed, serving
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 NEW = serving("talk").replace(
     "  namespace: serving\n",
     '  namespace: serving\n  annotations: {gitops-rollout.io/moved-from: "ms/chat"}\n',

@@ -81,6 +81,7 @@ def test_a_waiting_canary_gives_way_and_names_the_neighbour(world):
     assert find_room_wait(chat_of(report)).message == "its pods made room for deploy/resting -n serving"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "pods",
     [

@@ -1,8 +1,12 @@
 """The first publication, the commits that later changes produce, and the passes that write nothing."""
 
+import pytest
+
 from tests import gitrepo
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, codes, image
+
+pytestmark = pytest.mark.slow
 
 NAMES = tuple(f"chat-{number}" for number in range(12))
 

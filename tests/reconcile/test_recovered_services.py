@@ -23,6 +23,8 @@ from tests.reconcile.support.services import (
 from tests.reconcile.support.world import codes
 from tests.takeover.team import merge_all
 
+pytestmark = pytest.mark.slow
+
 BY_NAME = service({"modelserving.volcano.sh/name": "chat"})
 GATEWAY = {"parentRefs": [{"name": "edge"}], "backend": "Service"}
 CASES = {

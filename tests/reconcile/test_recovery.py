@@ -13,6 +13,8 @@ from tests.reconcile.support.world import NOON, codes
 from tests.rollout.support.router_only import NEW, OLD, graph
 from tests.upgrade.recordings import RecordedStage, create_stage, published_specs, read_snapshots, restore
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOTS = {str(snapshot): snapshot for snapshot in read_snapshots()}
 
 
@@ -69,7 +71,6 @@ def renamed(tmp_path):
         "f067b3e-traffic-update-rest",
     ],
 )
-@pytest.mark.sampled(6)
 def test_the_new_output_has_the_running_specs(name, keeps_records, tmp_path):
     stage = restore(SNAPSHOTS[name], tmp_path)
     before = published_specs(stage)

@@ -76,7 +76,6 @@ def test_each_revision_loads_once_and_opting_out_and_in_restarts_nothing(owner):
 
 @pytest.mark.parametrize("tag", ["garbage", "crash"])
 @pytest.mark.parametrize("stable", ["old", "new"])
-@pytest.mark.sampled(1)
 def test_bad_revision_gets_no_request_and_the_old_template_returns(owner, tag, stable):
     owner.adopt(**RECREATE)
     owner.write(stable)
@@ -136,7 +135,6 @@ def wake_as_another_revision(owner):
         wake_as_another_revision,
     ],
 )
-@pytest.mark.sampled(2)
 def test_only_the_wanted_pods_start(owner, interfere):
     owner.adopt(**RECREATE, soak="5m")
     owner.write("new")

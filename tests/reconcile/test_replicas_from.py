@@ -1,5 +1,6 @@
 """`replicasFrom: Cluster` leaves replicas to an autoscaler. The published count is removed only by a gate."""
 
+import pytest
 import yaml
 
 from tests import gitrepo
@@ -27,6 +28,7 @@ def merge_chat_gate(world: World) -> None:
     world.settle()
 
 
+@pytest.mark.slow
 def test_switching_to_cluster_keeps_the_replicas_until_its_gate_is_merged(world: World) -> None:
     commit_source(world, SOURCE)
     commit_source(world, CLUSTER)
@@ -38,6 +40,7 @@ def test_switching_to_cluster_keeps_the_replicas_until_its_gate_is_merged(world:
     assert ("replicas" in published_spec(world), world.gates()) == (False, [])
 
 
+@pytest.mark.slow
 def test_a_rollout_completes_with_percentage_partitions(world: World) -> None:
     commit_source(world, CLUSTER)
     merge_chat_gate(world)

@@ -19,6 +19,8 @@ from tests.reconcile.support.world import World
 from tests.respell import respelled
 from tests.source.source_repo import policy
 
+pytestmark = pytest.mark.slow
+
 PHASES_WITHOUT_SHRINKING = (Phase.explicit, Phase.reuse, Phase.generate)
 SERIALIZERS = (
     json.dumps,

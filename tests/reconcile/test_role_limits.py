@@ -9,6 +9,8 @@ from tests.cli.shell import run
 from tests.reconcile.support.role_limits import spec
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def world(tmp_path):

@@ -12,6 +12,8 @@ from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import unwrapped
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("chat", "other")
 
 

@@ -60,7 +60,6 @@ def test_fix_of_a_crash_does_not_wait_for_stable_to_load(owner):
 
 
 @pytest.mark.parametrize(("gate", "model"), [("Merge", "chat"), ("Automatic", "large")])
-@pytest.mark.sampled(1)
 def test_unapproved_fix_does_not_delay_stable(owner, gate, model):
     start(owner, gate=gate)
     owner.write("fix", model=model)
@@ -81,7 +80,6 @@ def test_automatic_fix_comes_before_the_rollback(owner):
 
 
 @pytest.mark.parametrize("command", [None, Command.DECLINE], ids=["open", "declined"])
-@pytest.mark.sampled(1)
 def test_unapproved_commit_lets_a_load_finish(owner, command):
     start(owner, "new")
     owner.write("next")
@@ -177,7 +175,6 @@ def test_bad_fix_is_compared_with_stable_and_ends_on_it(owner):
 @pytest.mark.parametrize(
     ("replicas", "capacity"), [(1, DOWNTIME), (4, {}), (4, DOWNTIME)], ids=["one", "four", "rounds"]
 )
-@pytest.mark.sampled(1)
 def test_parked_workload_opens_no_gate_and_wakes_as_the_new_revision(owner, replicas, capacity):
     owner.adopt(0, capacity=capacity)
     owner.write("skipped", 0)
@@ -194,7 +191,6 @@ def test_parked_workload_opens_no_gate_and_wakes_as_the_new_revision(owner, repl
 
 
 @pytest.mark.parametrize("tag", ["garbage", "crash"])
-@pytest.mark.sampled(1)
 def test_bad_revision_gets_no_request_on_waking_and_stable_starts(owner, tag):
     owner.adopt(0, timeouts={"progress": "15m"})
     owner.write(tag)
@@ -203,7 +199,6 @@ def test_bad_revision_gets_no_request_on_waking_and_stable_starts(owner, tag):
 
 
 @pytest.mark.parametrize("obstacle", ["abort", "decline", "suspend"])
-@pytest.mark.sampled(1)
 def test_stable_wakes_if_the_new_revision_may_not_start(owner, obstacle):
     owner.adopt(0)
     owner.write("new")

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from gitops_rollout.api.settings.settings import SourceSettings
 from tests import gitrepo
 from tests.reconcile.support.scenarios import merged_gate
@@ -27,6 +29,7 @@ def test_the_same_content_under_other_commits_changes_nothing(world: World) -> N
     assert world.refs() == before
 
 
+@pytest.mark.slow
 def test_rewinding_the_source_rolls_back(world: World) -> None:
     merged_gate(world)
     world.settle()
@@ -38,6 +41,7 @@ def test_rewinding_the_source_rolls_back(world: World) -> None:
     assert "complete" in world.gate()
 
 
+@pytest.mark.slow
 def test_a_rewritten_source_and_a_fresh_cache_are_fine(world: World) -> None:
     test_the_same_content_under_other_commits_changes_nothing(world)
     world.cache = world.folder / "another"

@@ -14,6 +14,8 @@ from tests import gitrepo
 from tests.reconcile.support.specs import serving
 from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
 
+pytestmark = pytest.mark.slow
+
 POLICY = EXAMPLE["rollout.yaml"].partition("  steps:")[0] + "  cleanup: Deadline\n"
 SPEC = EXAMPLE["chat.yaml"].replace(OLD, NEW)
 

@@ -20,6 +20,8 @@ from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from gitops_rollout.service.notifications.messages import rollout_notifications, rollout_stamp
 from tests.rollout.support.gpu_pool import OLD, Pool, gpu_graph
 
+pytestmark = pytest.mark.slow
+
 NO_SURGE = Capacity(Amount(0), Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 

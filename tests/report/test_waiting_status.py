@@ -1,8 +1,12 @@
 """The status of a waiting workload: the name, start and end of a freeze, and when a gate became due."""
 
+import pytest
+
 from gitops_rollout.report.workload_status import Tense, status_of
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
+
+pytestmark = pytest.mark.slow
 
 FREEZE = """apiVersion: gitops-rollout.io/v1alpha1
 kind: Freeze

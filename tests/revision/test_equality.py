@@ -4,6 +4,8 @@ Kthena's pod template has only labels and annotations as metadata, and takes its
 ModelServing. Fuzzed pairs that differ in those missing fields are skipped.
 """
 
+import pytest
+
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.values import without
@@ -123,6 +125,7 @@ def test_worker_templates_compare_as_in_kubernetes() -> None:
     assert mismatches([*handwritten_pairs(), *fuzzed_pairs()], worker=True) == []
 
 
+@pytest.mark.slow
 def test_only_unequal_templates_change_the_output_branch() -> None:
     answers = []
     for name, left, right, equal in handwritten_pairs():

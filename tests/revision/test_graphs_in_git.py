@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
+
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits, load
@@ -17,6 +19,8 @@ from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 from tests.revision.support.graphs import chat_graph, chat_graph_v1alpha1
 from tests.shared import shared
+
+pytestmark = pytest.mark.slow
 
 OUTPUT = "rollouts/serving/chat/capacity/dgd.yaml"
 

@@ -83,6 +83,7 @@ def observe(stage: Stage) -> Observation:
     )
 
 
+@pytest.mark.slow
 def test_two_bits_of_hash_change_no_decision(request: pytest.FixtureRequest) -> None:
     whole = run_scenario()
     request.getfixturevalue("short")

@@ -11,6 +11,8 @@ from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 from tests.revision.support.histories import import_command, legacy_revision, legacy_role
 
+pytestmark = pytest.mark.slow
+
 OLD = legacy_revision({"data": [legacy_role("engine:1")]})
 PLUGIN = "  plugins: [{{name: p, type: BuiltIn, config: {{n: {}}}}}]\n"
 

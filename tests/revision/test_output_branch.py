@@ -19,6 +19,8 @@ from tests.reconcile.support.scenarios import STEPS, merged_gate
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes, image, key, partition
 
+pytestmark = pytest.mark.slow
+
 ROLLOUT_FILE = "rollouts/serving/chat/rollout.yaml"
 
 

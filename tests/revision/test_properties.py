@@ -15,6 +15,8 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.drawn import drawn
 from tests.revision.support.lifecycles import LIFECYCLES, Lifecycle, Move, move_sequences
 
+pytestmark = pytest.mark.slow
+
 for_each_kind = pytest.mark.parametrize("kind", LIFECYCLES)
 few_examples = drawn(8)
 

@@ -8,6 +8,8 @@ from gitops_rollout.revision.release_groups import RELEASE_GROUP_LABEL
 from tests import gitrepo
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 GROUP = [{"name": "serving", "components": ["Frontend", "Worker"]}]
 RENAMED = [{**GROUP[0], "name": "inference"}]
 NEW_GRAPH = {

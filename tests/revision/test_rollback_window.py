@@ -28,6 +28,7 @@ EVERYTHING = Share(100, percent=True)
 WAITS = policy(on_new_revision=OnNewRevision.WAIT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("window", "image", "first"), [(1, C, "all"), (1, B, "first"), (2, B, "all"), (0, C, "first")]
 )

@@ -63,6 +63,7 @@ def test_every_fact_is_explained() -> None:
     assert [fact for fact in FactType if f"`{fact}`" not in pages] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("title", "stage", "gates"),
     [

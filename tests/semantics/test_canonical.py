@@ -86,6 +86,7 @@ def test_values_of_the_type_have_no_problems_and_stay_untouched(value: Json) -> 
     assert repr(value) == before
 
 
+@pytest.mark.slow
 def test_canonical_bytes_are_independent_of_the_hash_seed() -> None:
     script = (
         "import hashlib, sys\n"

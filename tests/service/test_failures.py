@@ -24,6 +24,8 @@ from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World
 from tests.service.in_process import ANY_PORT, run_service, serve_post_handler
 
+pytestmark = pytest.mark.slow
+
 EMPTY = {"status": "success", "data": {"resultType": "matrix", "result": []}}
 
 

@@ -29,6 +29,8 @@ from tests.simulate.support.abort_sweep import abort_at, abort_everywhere, momen
 from tests.simulate.support.state_explorer import fork
 from tests.simulate.support.sweep import SHAPES, run_with_faults, sweep_source
 
+pytestmark = pytest.mark.slow
+
 ROUTED = [shape for shape in SHAPES if shape.endswith(("-routed", "-managed"))]
 MANUAL = [shape for shape in SHAPES if not shape.startswith(("in-place", "new-graph-managed"))]
 SWEEPS = [
@@ -43,9 +45,7 @@ LAST_PARTITION = "partition Decode 0, Frontend 0, Prefill 0"
 WORKERS_FOUND = "chosen-workers-are-found"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("shape", "proof", "stalled_folder"), SWEEPS)
-@pytest.mark.sampled(5)
 def test_abort_at_every_moment_breaks_no_invariant(shape, proof, stalled_folder):
     # The short suite takes every eighth moment, starting at another one in each sweep.
     first = SWEEPS.index((shape, proof, stalled_folder)) % 8
@@ -64,12 +64,10 @@ def abort_before_the_last_partition_syncs():
     return abort_at(moment, "capacity")
 
 
-@pytest.mark.slow
 def test_abort_before_the_last_partition_syncs_ends_and_loses_no_request():
     assert abort_before_the_last_partition_syncs().keys() <= {WORKERS_FOUND}
 
 
-@pytest.mark.slow
 def test_abort_before_the_last_partition_syncs_keeps_the_workers_of_stable():
     assert WORKERS_FOUND not in abort_before_the_last_partition_syncs()
 
@@ -219,7 +217,6 @@ def test_abort_does_not_wait_for_a_group_that_has_failed():
 @pytest.mark.parametrize(
     "shape", ["parallel-routed", "groups-routed", "parallel-no-room", "new-graph-routed"]
 )
-@pytest.mark.sampled(4)
 def test_immediate_rollback_moves_all_traffic_without_a_merge(monkeypatch, shape, proof):
     simulation, good = run_with_faults(sweep_source(shape, "bare", proof))
     world = simulation.world

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.simulate.actors.observer import SimulatedObserver
 from gitops_rollout.simulate.faults import Faults
@@ -18,11 +20,13 @@ def test_failing_candidate_is_rolled_back_and_retried_once_fixed() -> None:
     assert simulation.world.violations == []
 
 
+@pytest.mark.slow
 def test_without_faults_only_the_first_step_needs_a_merge() -> None:
     subjects = [gate.step_name for gate in run("checked").world.users.seen_gates.values()]
     assert len(subjects) == 1
 
 
+@pytest.mark.slow
 def test_a_candidate_without_data_is_rolled_back_at_the_progress_deadline(monkeypatch) -> None:
     observe = SimulatedObserver.observe
 

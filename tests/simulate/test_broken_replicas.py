@@ -19,6 +19,8 @@ from tests.simulate.support.role_runs import ALONE, role_source
 from tests.simulate.support.runs import serving_source
 from tests.simulate.support.state_explorer import fork
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def pods_never_heal(monkeypatch):

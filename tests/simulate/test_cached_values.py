@@ -10,6 +10,8 @@ from gitops_rollout.kinds.dynamograph.revision import canonical_form as graphs
 from gitops_rollout.kinds.modelserving.revision import canonical_form as servings
 from tests.simulate.support.runs import run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("policy", "project"), [("routers", graphs), ("parallel-routed-v1.0", servings)])
 def test_cached_values_are_never_mutated(

@@ -21,6 +21,8 @@ from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source
 from tests.simulate.support.policies import PLAIN, ROUTED
 from tests.simulate.support.runs import workload
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def files(tmp_path: Path) -> Path:

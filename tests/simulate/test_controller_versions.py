@@ -13,6 +13,8 @@ from tests.simulate.support.policies import PLAIN
 from tests.simulate.support.role_runs import PAIR, role_source
 from tests.simulate.support.runs import run_findings, serving_source
 
+pytestmark = pytest.mark.slow
+
 STEPS = ["1", "50pct", "100pct", "complete"]
 REFUSED = "the API server accepts the published workload"
 TOO_FEW = "an update respects maxUnavailable"

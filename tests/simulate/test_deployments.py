@@ -76,7 +76,6 @@ def source_of(way_in, size, others="", front="", **policy):
 @pytest.mark.slow
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("way_in", ROUTES)
-@pytest.mark.sampled(3)
 def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(way_in, size):
     simulation = prepare_simulation(
         source_of(way_in, size), Faults(), load_time=LOAD_TIME, spare_gpus=None if SIZES[size][1] == {} else 0
@@ -95,7 +94,6 @@ def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(wa
 @pytest.mark.parametrize(
     ("way_in", "size"), [("service", "one"), ("pool", "four"), ("service", "recreated-with-downtime")]
 )
-@pytest.mark.sampled(4)
 def test_the_invariants_hold_under_faults(way_in, size, group):
     faults = Faults.parse(FAULT_GROUPS[group])
 

@@ -20,6 +20,8 @@ from tests.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS
 from tests.simulate.support.scraped import Scraper
 from tests.simulate.support.service_routes import service_source
 
+pytestmark = pytest.mark.slow
+
 SOON = timedelta(minutes=4)
 """Two polls and a few scrapes. `timeouts.drain` is ten minutes."""
 

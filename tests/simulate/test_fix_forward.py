@@ -9,6 +9,8 @@ from gitops_rollout.simulate.source import THIRD
 from tests.simulate.support.fleet import Fleet
 from tests.simulate.support.full_cluster import DOWNTIME, KINDS, LOAD_TIME, gpu_source
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("is_approved", [True, False])

@@ -30,6 +30,8 @@ from tests.simulate.support.full_cluster import (
 )
 from tests.simulate.support.graph_runs import CLUSTER
 
+pytestmark = pytest.mark.slow
+
 ONCE = CLUSTER + "  gate: Once\n"
 CHECKED = CLUSTER + "  checks: [{name: errors, query: 'errors{{pods}}', max: 1, onFailure: Rollback}]\n"
 WORKLOADS = 20 if LONG else 2
@@ -56,7 +58,6 @@ def assert_finished_unaided(fleet):
         (WORKLOADS, "multi-node", NO_SURGE, 2, 0),
     ],
 )
-@pytest.mark.sampled(2)
 def test_one_commit_updates_all_workloads_with_room_for_one_canary(
     count, kind, capacity, replicas, spare_gpus
 ):
@@ -94,7 +95,6 @@ def test_rollout_outlasts_a_foreign_pod_that_queues_for_its_gpu(capacity, replac
 
 
 @pytest.mark.parametrize(("capacity", "replicas"), [(SURGE_ONE, 3), (NO_SURGE, 3), (DOWNTIME, 1)])
-@pytest.mark.sampled(1)
 def test_a_quiet_service_finishes_and_keeps_the_record(capacity, replicas):
     simulation = prepare(gpu_source("serving", capacity, replicas=replicas, more_policy=CHECKED), 1)
     for _ in simulation.snapshots():
@@ -123,7 +123,6 @@ def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fau
     ("capacity", "replicas", "spare_replicas"),
     [(NO_SURGE, 3, 0), (SURGE_ONE, 3, 1), (DOWNTIME, 1, 0), (KEEP_STABLE, 2, 2)],
 )
-@pytest.mark.sampled(2)
 def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, seed):
     faults = (
         "lag,skip,reorder,partial,crash,two-services,late-people,orders,changes,stale-facts,failing-requests"

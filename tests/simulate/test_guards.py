@@ -22,6 +22,8 @@ from tests.simulate.support.policies import PARALLEL
 from tests.simulate.support.runs import SCENARIOS, run, serving_source, workload
 from tests.takeover import team
 
+pytestmark = pytest.mark.slow
+
 NAME_SELECTOR = b"""\
 apiVersion: v1
 kind: Service

@@ -20,6 +20,8 @@ from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import beta, graph_source
 from tests.simulate.support.runs import sample_findings
 
+pytestmark = pytest.mark.slow
+
 PRUNED = Faults(pruned_field=1.0)
 
 
@@ -49,7 +51,6 @@ def test_in_place_rollout_completes() -> None:
 
 @pytest.mark.law
 @pytest.mark.parametrize("group", [name for name in FAULT_GROUPS if name != "routers"])
-@pytest.mark.sampled(2)
 def test_no_fault_breaks_an_invariant_of_a_graph_in_place(group: str) -> None:
     assert sample_findings("in-place", FAULT_GROUPS[group]) == []
 

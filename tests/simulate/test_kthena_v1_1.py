@@ -8,6 +8,8 @@ from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.simulate.support.policies import OBSERVED, PARALLEL, PLAIN, ROUTED
 
+pytestmark = pytest.mark.slow
+
 STEPS = ["1", "50pct", "100pct", "complete"]
 BY_ROLE = "rolloutStrategy: {type: RoleRollingUpdate%s}"
 COORDINATED = BY_ROLE % ", roleCoordination: {maxSkew: 10%}"
@@ -66,7 +68,6 @@ def source(spec="", policy=PLAIN, new_spec=None, **roles):
         "plugin",
     ],
 )
-@pytest.mark.sampled(5)
 def test_a_rollout_ends_and_breaks_no_invariant(scenario, gates):
     run = run_simulation(scenario, Faults())
     merged = [row.merged_gate for row in run.timeline.rows if row.merged_gate]

@@ -11,6 +11,8 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from tests.simulate.support.runs import SCENARIOS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("scenario", ["routed", "init", "in-place-told"])
 def test_no_step_is_due_without_the_record_of_a_revision(scenario):

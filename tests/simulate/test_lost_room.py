@@ -2,10 +2,14 @@
 
 from datetime import timedelta
 
+import pytest
+
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD, SimulatedSource
 from tests.simulate.support.full_cluster import _manifest, prepare
 from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH
+
+pytestmark = pytest.mark.slow
 
 QUARTERS = "  steps: [25%, 50%, 75%, 100%]\n"
 IN_PLACE = """\

@@ -17,6 +17,8 @@ from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import graph_source
 from tests.simulate.support.runs import run_findings, sample_findings
 
+pytestmark = pytest.mark.slow
+
 STABLE, BOTH = (
     Bindings.build("serving", Binding("a", {"decode": "a"})),
     Bindings.build("serving", Binding("a", {"decode": "a"}), [Binding("b", {"decode": "b"})]),
@@ -55,7 +57,6 @@ def test_router_only_rollout_with_managed_routers_breaks_no_invariant() -> None:
 
 @pytest.mark.law
 @pytest.mark.parametrize("group", FEW)
-@pytest.mark.sampled(2)
 def test_no_fault_breaks_an_invariant_of_managed_routers(group: str) -> None:
     assert sample_findings("told", FAULT_GROUPS[group]) == []
 

@@ -9,6 +9,8 @@ from tests.simulate.support import mistake_sweep as sweep
 from tests.simulate.support.init_runs import INIT_REQUESTS
 from tests.simulate.support.runs import run_findings
 
+pytestmark = pytest.mark.slow
+
 under_init = pytest.mark.parametrize("scenario", INIT_REQUESTS)
 
 
@@ -23,7 +25,6 @@ def running(world):
 
 @under_init
 @pytest.mark.parametrize("mistake", Mistake, ids=lambda mistake: mistake.name)
-@pytest.mark.sampled(3)
 def test_only_a_mistake_that_concerns_the_workload_holds_it(scenario, mistake):
     for moment in sweep.moments(scenario)[::-4] if LONG else sweep.with_traffic(scenario, 50)[:1]:
         offered = moment.snapshot.state.offered
@@ -35,7 +36,6 @@ def test_only_a_mistake_that_concerns_the_workload_holds_it(scenario, mistake):
 
 
 @pytest.mark.parametrize(("scenario", "load_minutes", "stride"), [("init", 120, 10), ("init-once", 15, 20)])
-@pytest.mark.sampled(1)
 def test_next_version_may_be_committed_at_any_moment(scenario, load_minutes, stride):
     for moment in sample(scenario, stride):
         world = sweep.commit_next_version(moment, load_minutes)
@@ -89,7 +89,6 @@ def test_blind_rollback_keeps_the_pods_that_served():
 
 @under_init
 @pytest.mark.parametrize("seed", range(20 if LONG else 1))
-@pytest.mark.sampled(1)
 def test_random_mistakes_break_no_invariant(scenario, seed):
     faults = "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,changes,orders,late-people"
     assert run_findings(scenario, faults, seed) == []

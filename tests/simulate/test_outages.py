@@ -19,8 +19,11 @@ from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
 from tests.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS, NEW_GRAPH
+from tests.simulate.support.pinned_seeds import FOUND_FAULTS
 from tests.simulate.support.policies import ROUTED
 from tests.simulate.support.random_policies import NOT_DRAWN, build_source, draw_policy
+
+pytestmark = pytest.mark.slow
 
 ONCE = CLUSTER + "  gate: Once\n"
 MINUTE = timedelta(minutes=1)
@@ -253,7 +256,6 @@ def start_half_updated_in_place(replicas):
 
 
 @pytest.mark.parametrize("replicas", [6, 4, 8])
-@pytest.mark.sampled(1)
 def test_a_newer_commit_in_place_takes_one_replica_at_a_time(replicas):
     fleet, member = start_half_updated_in_place(replicas)
     fleet.run(hours=16)
@@ -276,7 +278,6 @@ def test_a_newer_commit_in_place_frees_no_gpu_for_an_outsider(hours):
 
 @pytest.mark.parametrize("hours", [1, 0.3])
 @pytest.mark.parametrize("replicas", [4, 8, 2, None], ids=["fewer", "more", "two", "abort"])
-@pytest.mark.sampled(1)
 def test_a_return_in_place_ends_despite_scaling_or_an_abort(replicas, hours):
     fleet, member = start_half_updated_in_place(6)
     world = member.world
@@ -401,44 +402,6 @@ def test_every_policy_field_is_drawn_or_listed_with_a_reason():
     assert count_keys(policy.get("timeouts", ()) for policy in policies) == len(timeouts)
 
 
-FOUND_FAULTS = {
-    "a postponed Whole update deleted its ready pods": 10,
-    "a diverted weight began a step in every pass": 21,
-    "an autoscaled candidate's weight flapped": 74,
-    "retireDelay repeated the last soak": 163,
-    "a partly merged step lost its approval to the traffic of the step before": 50035,
-    "a Whole update stopped pods for a selector that no node matches": 50060,
-    "a newer commit stopped the only replaced pod of a workload without a route": 50069,
-    "a failed check that only holds kept stable's last replica idle under retireDelay": 70701,
-    "a Whole graph that was merged together with a stop kept the freed GPU": 70268,
-    "a round under suspend got more traffic than its replicas had replaced": 70924,
-    "an autoscaled step in place that rounded to no group waited for ever": 70046,
-    "an autoscaled step in place got more traffic than its rounded groups carry": 70180,
-    "a newer commit during a freeze left the replicas updated in place idle": 70158,
-    "managed routers were not bound in the first of a step's rounds": 70380,
-    "a canary stayed pending beside a Whole graph that had stopped workers": 80107,
-    "a canary kept one of the two GPUs that a graph had given up": 80314,
-    "a newer commit under a hold left the replicas updated in place idle under Manual proof": 80391,
-    "a return did not report that the candidate had lost its last pod": 80988,
-    "a revision that was committed with zero replicas failed its progress deadline": 100069,
-    "an edit of the policy restarted the wait of cleanup: Deadline": 70892,
-    "stable's last replica drained to the end, although its GPU was already wanted": 100048,
-    "an unknown field of a Deployment's spec was rolled out": 100091,
-    "the only step soaked after stable had made room, and before that room was used": 100313,
-    "a return without a cluster stopped the only ready one of two replicas in place": 100483,
-    "replicas that drained for a scale to zero counted as missing": 500134,
-    "an abort gave all freed GPUs to one kind of stable's workers, and then stood still": 500486,
-    "a Manual gate idled stable's last replica, although pending pods kept it from stopping": 500489,
-    "an abort without a cluster stopped the only ready one of two updated replicas beside stable": 500776,
-    "managed routers soaked the last step while stable's last replicas were idle": 500806,
-    "a Parallel round that a scale to zero had undone was not counted as needed": 500996,
-    "a return for a newer commit stopped a serving pod, whose GPU went to an older pending pod": 500768,
-    "cleanup: Deadline left an object behind when the sync skipped the removal of its protection": 500826,
-    "a newer commit in place drained all updated replicas at once": 500978,
-    "an abort after a downtime never asked for stable's pods under managed routers": 600412,
-    "a freeze kept the replicas of a candidate idle that was replaced and then offered again": 600573,
-    "cleanup: Deadline let an adopted Deployment's pool select the pods of an abandoned candidate": 600798,
-}
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
 

@@ -18,7 +18,6 @@ from tests.source.capacity_specs import KINDS, workload
 @pytest.mark.parametrize("replicas", [0, 2])
 @pytest.mark.parametrize("is_parallel", [False, True])
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.sampled(4)
 def test_only_the_new_revision_loads_after_one_merge(tmp_path, kind, is_parallel, replicas):
     route = "Service/chat-router" if is_parallel and kind != "ModelServing" else None
     fields = {} if is_parallel else {"strategy": None, "renames": None}

@@ -7,12 +7,13 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from tests.simulate.support.pickers import STRATEGIES, example
 
+pytestmark = pytest.mark.slow
+
 
 @STRATEGIES
 @pytest.mark.parametrize(
     ("weight", "gateway"), [(10, "istio"), (50, "agentgateway"), (100, "istio"), (100, "agentgateway")]
 )
-@pytest.mark.sampled(2)
 def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight, gateway):
     simulation = prepare_simulation(example(strategy, gateway), Faults.parse("none"))
     failed, running = {}, ApiView._render_picker_slices

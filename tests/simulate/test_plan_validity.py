@@ -15,7 +15,6 @@ SLOW = [pytest.param(name, marks=pytest.mark.slow) for name in BASE_SCENARIO_NAM
 
 
 @pytest.mark.parametrize("scenario", [*FAST, *SLOW])
-@pytest.mark.sampled(2)
 def test_time_alone_changes_no_plan_while_it_is_valid(scenario):
     with patch.object(environments, "plan", side_effect=plan) as spy:
         run(scenario, "all", chaos=100)

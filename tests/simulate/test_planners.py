@@ -30,6 +30,8 @@ from tests.simulate.support.planners import (
     settle_at,
 )
 
+pytestmark = pytest.mark.slow
+
 FROM_CLUSTER = f"{CLUSTER}  replicasFrom: Cluster\n"
 
 
@@ -61,7 +63,6 @@ def assert_planner_has_its_counts(simulation, replicas, adapted=()):
 
 @pytest.mark.parametrize("has_adapter", [False, True])
 @pytest.mark.parametrize("written", [1, 2])
-@pytest.mark.sampled(2)
 def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_adapter):
     simulation = begin(planned_source(written, has_adapter=has_adapter), load=4)
     workers_at = {}
@@ -257,14 +258,12 @@ def run_under_changing_load(name, seed):
     return simulation
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "seed"), sorted({*product(SOURCES, SEEDS), *LOAD_FALLS} - {OVERLOADED}))
 def test_invariants_hold_while_the_load_changes(name, seed):
     violations = run_under_changing_load(name, seed).world.violations
     assert [(found.invariant.id, found.description) for found in violations] == []
 
 
-@pytest.mark.slow
 def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes():
     simulation = run_under_changing_load(*OVERLOADED)
     world = simulation.world

@@ -20,6 +20,8 @@ from tests.simulate.support import graph_runs, policies
 from tests.simulate.support.runs import workload
 from tests.simulate.support.state_explorer import fork
 
+pytestmark = pytest.mark.slow
+
 SOAK = timedelta(days=1)
 STEPS = """\
   steps:

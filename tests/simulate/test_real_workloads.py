@@ -20,6 +20,8 @@ from tests.simulate.support.planners import POLICY, settle_at
 from tests.simulate.support.real_workloads import build_source, propose_canary, propose_files, read_workloads
 from tests.simulate.support.state_explorer import fork
 
+pytestmark = pytest.mark.slow
+
 WORKLOADS = read_workloads("ModelServing") | read_workloads("DynamoGraphDeployment")
 SAMPLE = (
     "docs/kthena/docs/assets/examples/model-serving/data-parallel-deployment.yaml:0",
@@ -123,7 +125,6 @@ def test_finishes_and_aborts_while_its_planner_scales_up_and_down(name):
 
 @pytest.mark.parametrize("has_spare_replica", [False, True])
 @pytest.mark.parametrize("name", WORKLOADS if LONG else SAMPLE)
-@pytest.mark.sampled(2)
 def test_finishes_and_aborts(name, has_spare_replica):
     workload = WORKLOADS[name]
     files = propose_canary(workload, spare_gpus=0)

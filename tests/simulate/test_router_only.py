@@ -17,7 +17,6 @@ from gitops_rollout.simulate.invariants import parallel_checks as laws
 from gitops_rollout.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import THIRD
-from tests.drawn import slow_except
 from tests.simulate.support.dynamo_operator import settled_dynamo
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.graph_runs import (
@@ -30,6 +29,8 @@ from tests.simulate.support.graph_runs import (
     with_new_frontend,
 )
 from tests.simulate.support.runs import sample_findings
+
+pytestmark = pytest.mark.slow
 
 UP = ["attach", "canary", "canary-traffic", "half-traffic", "drained", "all", "all-traffic", "drained"]
 
@@ -58,8 +59,7 @@ def test_three_graphs_have_pods_while_workers_follow_routers(policy: str) -> Non
 
 @pytest.mark.law
 @pytest.mark.parametrize("group", [name for name in FAULT_GROUPS if name != "hands"])
-@pytest.mark.parametrize("policy", slow_except(ROUTERS, "routers"))
-@pytest.mark.sampled(3)
+@pytest.mark.parametrize("policy", ROUTERS)
 def test_no_fault_breaks_an_invariant_of_routers(policy: str, group: str) -> None:
     assert sample_findings(policy, FAULT_GROUPS[group]) == []
 

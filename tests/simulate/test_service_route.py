@@ -14,6 +14,8 @@ from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.full_cluster import play
 from tests.simulate.support.service_routes import service_source
 
+pytestmark = pytest.mark.slow
+
 NO_SURGE = {"maxSurge": 0, "maxUnavailable": 1}
 WORKLOADS = {
     "groups": ("serving", 4, 1, {}),
@@ -40,9 +42,7 @@ def candidate_shares(snapshots):
     return list(dict.fromkeys(share for share in shares if share))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", WORKLOADS)
-@pytest.mark.sampled(4)
 def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(name):
     result = run_simulation(source_of(name), Faults(), load_time=LOAD_TIME)
 
@@ -60,7 +60,6 @@ def test_the_traffic_follows_the_ready_replicas(name, expected):
     assert candidate_shares(play(simulation)) == [*map(Fraction, expected.split())]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["one-frontend", "four-frontends"])
 def test_a_graph_never_gets_more_traffic_than_its_ready_workers_carry(name):
     simulation = prepare_simulation(source_of(name), Faults(), load_time=LOAD_TIME)
@@ -122,10 +121,8 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
     assert not world.violations
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("group", ["consumers", "people", "facts", "pods"])
 @pytest.mark.parametrize(("name", "proof"), [("groups-without-surge", "Cluster"), ("one-frontend", "Manual")])
-@pytest.mark.sampled(2)
 def test_the_invariants_hold_under_faults(name, proof, group):
     faults = Faults.parse(FAULT_GROUPS[group])
 
@@ -134,7 +131,6 @@ def test_the_invariants_hold_under_faults(name, proof, group):
     ).violations
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("replicas", "capacity"),
     [

@@ -8,6 +8,8 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.simulate.cluster.api_view import ApiView
 from tests.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source, prepare
 
+pytestmark = pytest.mark.slow
+
 MISSING = 'failed to resolve reference "registry.test/engine:b": registry.test/engine:b: not found'
 DOWN = 'failed to do request: Head "https://registry.test/v2/": dial tcp 10.0.0.1:443: connection refused'
 SECOND = timedelta(seconds=1)

@@ -10,22 +10,22 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE
-from tests.drawn import LONG, slow_except
+from tests.drawn import LONG
 from tests.simulate.support.sweep import POLICY_VARIANTS, SHAPES, outcome, run_with_faults, sweep_source
+
+pytestmark = pytest.mark.slow
 
 
 def healthy_cases():
     """The short suite gives each shape the policy with every feature, and one of the others in turn."""
     others = [terms for terms in POLICY_VARIANTS if terms != "unattended"]
     for shape, other in zip(SHAPES, cycle(others)):
-        is_quick = shape in ("roles-routed", "parallel-no-room")
-        yield pytest.param(shape, "unattended", marks=() if is_quick else pytest.mark.slow)
+        yield shape, "unattended"
         for terms in others if LONG else [other]:
-            yield pytest.param(shape, terms, marks=pytest.mark.slow)
+            yield shape, terms
 
 
 @pytest.mark.parametrize(("shape", "terms"), list(healthy_cases()))
-@pytest.mark.sampled(5)
 def test_healthy_candidate_is_promoted(shape, terms):
     assert outcome(sweep_source(shape, terms)) == "promoted"
 
@@ -39,8 +39,7 @@ def test_healthy_candidate_is_promoted(shape, terms):
         ("broken_stable", "bare", "promoted"),
     ],
 )
-@pytest.mark.parametrize("shape", slow_except(SHAPES, "parallel-routed"))
-@pytest.mark.sampled(7)
+@pytest.mark.parametrize("shape", SHAPES)
 def test_candidates_own_health_decides_the_outcome(shape, fault, terms, expected):
     assert outcome(sweep_source(shape, terms), **{fault: 1}) == expected
 
@@ -51,20 +50,17 @@ def test_users_report_external_checks(proof, bad_answers, expected):
     assert outcome(sweep_source("groups", "external", proof), bad_answers=bad_answers) == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES if LONG else ["groups-routed"])
 @pytest.mark.parametrize(("bad_answers", "expected"), [(0, "promoted"), (1, "rolled back")])
 def test_checks_decide_a_rollout_that_is_approved_once(shape, bad_answers, expected):
     assert outcome(sweep_source(shape, "once"), bad_answers=bad_answers) == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["parallel-routed", *(["parallel", "new-graph-routed"] if LONG else [])])
 def test_cleanup_at_the_deadline_keeps_the_invariants(shape):
     assert outcome(sweep_source(shape, "cleanup", "Manual")) == "promoted"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("shape", "faults", "seed"),
     [("parallel-routed", "some,reverts,obstacles", 2), ("parallel", "some", 1)],

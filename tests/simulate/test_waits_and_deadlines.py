@@ -14,6 +14,8 @@ from tests.simulate.support.graph_runs import CLUSTER
 from tests.simulate.support.policies import PARALLEL, PARALLEL_ROUTED, ROUTED
 from tests.simulate.support.runs import workload
 
+pytestmark = pytest.mark.slow
+
 POLICIES = {
     "in place": ROUTED,
     "unrouted": f"{PARALLEL}  capacity: {NO_SURGE}\n",
@@ -68,7 +70,6 @@ def outgrow_the_cluster(policy, spare_gpus, replicas):
 
 @pytest.mark.parametrize("spare_gpus", [0, 1])
 @pytest.mark.parametrize("policy", POLICIES)
-@pytest.mark.sampled(2)
 def test_full_capacity_returns_while_a_larger_revision_waits(policy, spare_gpus):
     assert not outgrow_the_cluster(policy, spare_gpus, 4)
 

@@ -127,6 +127,7 @@ def merge_gates(stage, count=30):
     return stage
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("surge", [None, Amount(1)])
 @pytest.mark.parametrize("aborts", [False, True])
 def test_graph_keeps_min_available_and_its_endpoint_picker(surge, aborts):

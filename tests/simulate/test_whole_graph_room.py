@@ -12,6 +12,8 @@ from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.simulate.support.full_cluster import prepare
 from tests.simulate.support.graph_runs import CLUSTER, WHOLE, beta
 
+pytestmark = pytest.mark.slow
+
 RECREATE = {"nvidia.com/deployment-strategy": "Recreate"}
 SURGE = "nvidia.com/deployment-rolling-update-max-surge"
 UNAVAILABLE = "nvidia.com/deployment-rolling-update-max-unavailable"

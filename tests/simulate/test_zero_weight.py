@@ -7,6 +7,8 @@ from gitops_rollout.simulate.run import prepare_simulation
 from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.pickers import STRATEGIES, example
 
+pytestmark = pytest.mark.slow
+
 
 def leaving_pools(world, snapshots):
     """Count the pools that leave the route together with their traffic, and those that stay with weight 0."""

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field
 
+import pytest
+
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.cache.content_cache import MemoryCache
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
@@ -11,6 +13,8 @@ from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import SourceReader
 from tests.source.source_repo import SourceRepo, config, kustomize_runner, serving
+
+pytestmark = pytest.mark.slow
 
 FILES: dict[str, str | bytes | None] = {
     "specs/a.yaml": f"{serving('a')}---\n{config('b')}",

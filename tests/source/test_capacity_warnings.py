@@ -51,6 +51,7 @@ def repelling(app):
     return {"affinity": {"podAntiAffinity": {REQUIRED: [term]}}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pod", "words"),
     [

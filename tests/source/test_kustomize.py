@@ -10,6 +10,8 @@ from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from gitops_rollout.source.parsed_source import Source
 from tests.source.source_repo import SourceRepo, codes, config, key, kustomize_runner, serving, warning_codes
 
+pytestmark = pytest.mark.slow
+
 BASE: dict[str, str | bytes | None] = {
     "base/kustomization.yaml": "resources: [chat.yaml]\nconfigMapGenerator: [{name: w, literals: [a=b]}]",
     "base/chat.yaml": serving("chat"),

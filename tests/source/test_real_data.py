@@ -17,6 +17,8 @@ from gitops_rollout.source.items import ItemCategory
 from tests.shared import REPEATS_A_KEY, SHARED, case, shared
 from tests.source.source_repo import SourceRepo, codes, key, warning_codes
 
+pytestmark = pytest.mark.slow
+
 DATA = sorted((SHARED / "data").rglob("*.yaml"))
 
 
@@ -46,7 +48,6 @@ def as_case(path: Path):
 
 
 @pytest.mark.parametrize("path", [*map(as_case, DATA)])
-@pytest.mark.sampled(100)
 def test_no_object_of_a_real_file_is_lost(path: Path) -> None:
     documents = load(path.read_bytes(), Limits())
     items = [classify_document(document, path.name, ParseOptions(KINDS)) for document in documents]

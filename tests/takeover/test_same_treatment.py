@@ -2,6 +2,7 @@
 
 from itertools import product
 
+import pytest
 import yaml
 from hypothesis import event, given
 from hypothesis import strategies as st
@@ -11,6 +12,8 @@ from tests.drawn import drawn
 from tests.reconcile.support.world import World
 from tests.takeover import team
 from tests.takeover.gateway_model import treatments
+
+pytestmark = pytest.mark.slow
 
 MODELS = ("chat", "embed", "other")
 PATHS = ("/", "/v1", "/v1/chat", "/v2")

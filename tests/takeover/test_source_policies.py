@@ -27,6 +27,8 @@ from tests.takeover.team import (
     target,
 )
 
+pytestmark = pytest.mark.slow
+
 PAID = rule("chat", "/v1", name="paid")
 FREE = rule("chat", "/health", name="free")
 BASE = (model("chat"), service("chat"), route(PAID, FREE), rollout("chat"))

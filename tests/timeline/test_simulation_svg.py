@@ -30,6 +30,7 @@ def texts(drawn: ElementTree.Element) -> list[str]:
     return [element.text or "" for element in drawn.iter(f"{SVG}text")]
 
 
+@pytest.mark.slow
 def test_the_legend_says_where_each_revision_comes_from(
     run: SimulationResult, drawn: ElementTree.Element
 ) -> None:

@@ -11,6 +11,8 @@ from tests.traffic.pickers.specs import ROUTE, files, rollout
 from tests.traffic.route_specs import GATEWAY, KEY, resolved_gateway
 from tests.traffic.route_strategies import traffic_split
 
+pytestmark = pytest.mark.slow
+
 
 def test_no_two_workloads_share_a_rule_name():
     gateway = resolved_gateway(GATEWAY)

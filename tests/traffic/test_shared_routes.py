@@ -9,6 +9,8 @@ from gitops_rollout.traffic.gateway_api.precedence import Request, route_request
 from tests.reconcile.support.world import World, codes
 from tests.traffic.shared_specs import CHAT, EMBED, MODEL, files, policy, route, rule, service, workload
 
+pytestmark = pytest.mark.slow
+
 
 def published(world, kind):
     values = (yaml.safe_load(world.read(path)) for path in world.tree() if f"/{kind.lower()}" in path)

@@ -7,6 +7,8 @@ from tests.reconcile.support.world import World, codes
 from tests.traffic.pickers.publishing import merge_all, published
 from tests.traffic.pickers.specs import POOL, ROUTE, SERVING, files, rollout
 
+pytestmark = pytest.mark.slow
+
 RUNTIME = "name: runtime, image: agent, args: [--engine, vllm]"
 SERVICE_ROUTE = ROUTE.replace("group: inference.networking.k8s.io, kind: InferencePool", "port: 80")
 

@@ -16,6 +16,8 @@ from tests.reconcile.support.specs import policy
 from tests.reconcile.support.world import partition
 from tests.upgrade.recordings import read_snapshots, restore
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def recorded_gate(tmp_path_factory):

@@ -14,13 +14,15 @@ from tests.upgrade.cluster import empty_namespace
 from tests.upgrade.recordings import published_specs, restore
 from tests.upgrade.snapshots import BY_NAME, with_short_rule_names
 
+pytestmark = pytest.mark.slow
+
 under_former_default = pytest.mark.parametrize(
     "name",
     [
         "groups-default-update-gate-1",
-        pytest.param("groups-default-update-gate-50pct", marks=pytest.mark.slow),
-        pytest.param("roles-default-update-gate-1", marks=pytest.mark.slow),
-        pytest.param("traffic-default-update-gate-half-traffic", marks=pytest.mark.slow),
+        "groups-default-update-gate-50pct",
+        "roles-default-update-gate-1",
+        "traffic-default-update-gate-half-traffic",
     ],
 )
 

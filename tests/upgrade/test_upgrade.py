@@ -13,20 +13,21 @@ from tests.upgrade.recordings import other_objects, published_specs, restore
 from tests.upgrade.scenarios import SCENARIOS
 from tests.upgrade.snapshots import BY_NAME, SNAPSHOTS, with_short_rule_names
 
+pytestmark = pytest.mark.slow
+
 GATES = [snapshot for snapshot in SNAPSHOTS if snapshot.merged]
 WITHOUT_ADDRESSES = ("19c8bc9", "f067b3e", "8ccefc7", "ec34d12", "a3b91c9b")
 WITHOUT_DEFERRED_EDITS = (*WITHOUT_ADDRESSES, "f2e99fd0")
 
 
 def select(snapshots, *names):
-    """Parametrize over the snapshots with these names. One scenario runs with the fast tests."""
+    """Parametrize over the snapshots with these names."""
     chosen = []
     for snapshot in snapshots:
         repeats = snapshot.release == "19c8bc9" and f"{snapshot.scenario}-default" in SCENARIOS
         is_named = snapshot.name in names or f"{snapshot.scenario}/{snapshot.name}" in names
         if (is_named and not repeats) or os.environ.get("GITOPS_ROLLOUT_ALL_SNAPSHOTS"):
-            marks = [] if snapshot.scenario == "groups" else [pytest.mark.slow]
-            marks += [pytest.mark.real] if SCENARIOS[snapshot.scenario].cluster else []
+            marks = [pytest.mark.real] if SCENARIOS[snapshot.scenario].cluster else []
             chosen.append(pytest.param(snapshot, marks=marks, id=str(snapshot)))
     return pytest.mark.parametrize("snapshot", chosen)
 
@@ -103,7 +104,6 @@ AWAITING_PODS = ("update-pending", "update-withdrawing", "update-goal", "abort-o
 
 
 @select(SNAPSHOTS, "update-rest", "update-soaking", "abort-gate-drained")
-@pytest.mark.sampled(24)
 def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     before = expected_specs(snapshot, stage, "main")
     others = other_objects(stage)
@@ -126,7 +126,6 @@ def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     "no-surge/update-gate-drained",
     "abort-gate-drained",
 )
-@pytest.mark.sampled(18)
 def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merged_before_upgrade):
     (gate,) = stage.gates()
     if not merged_before_upgrade:
@@ -170,7 +169,6 @@ def run_to_end(stage):
     "update-joining",
     "abort-ordered",
 )
-@pytest.mark.sampled(10)
 def test_the_rollout_reaches_its_end(snapshot, stage):
     phase = snapshot.name.partition("-")[0]
     end = BY_NAME.get(f"{snapshot.release}-{snapshot.scenario}-{phase}-rest")

@@ -271,6 +271,7 @@ def test_preset_without_an_engine_cannot_be_built() -> None:
         build_check_query(TTFT, QuerySubject("serving", "chat", "r1"), 1800)
 
 
+@pytest.mark.slow
 @given(st.text(), st.text(), st.text(), st.integers(-1, 10**9))
 def test_substituted_names_cannot_escape_their_quotes(
     namespace: str, workload: str, revision: str, window: int

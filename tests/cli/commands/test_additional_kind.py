@@ -19,6 +19,8 @@ from tests.reconcile.support.specs import config, policy
 from tests.reconcile.support.world import NOON, codes
 from tests.upgrade.recordings import create_stage
 
+pytestmark = pytest.mark.slow
+
 FILE = "capacity/leaderworkerset.yaml"
 
 

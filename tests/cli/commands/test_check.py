@@ -15,6 +15,8 @@ from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
 from tests.servers.canary_gateway import RIGHT_ANSWERS, serve_gateway
 
+pytestmark = pytest.mark.slow
+
 EXAMPLE = ROOT / "examples/09-external-evaluation"
 CHAT = ("ms/chat", "-n", "serving")
 LINK = "https://ci.example.com/runs/" + "7" * 250
@@ -100,7 +102,6 @@ def test_before_traffic_is_refused_on_a_gateway_without_header_routing(tmp_path)
     assert (result.code, "beforeTraffic needs the canary header" in result.err) == (3, True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("candidate", "expected"),
     [

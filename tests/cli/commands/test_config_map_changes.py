@@ -86,6 +86,7 @@ def test_gate_status_and_history_describe_a_config_change(team):
         assert f"ConfigMap {copy['metadata']['name']}" in " ".join(team(*command, *CHAT).out.split())
 
 
+@pytest.mark.slow
 def test_gate_and_abort_name_the_setting_where_it_is_missing(team):
     team.commit({"policy.yaml": policy(), "chat.yaml": reader(), "engine.yaml": engine("bf16")})
     assert SETTING not in team("once").err

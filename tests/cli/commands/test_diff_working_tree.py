@@ -26,6 +26,7 @@ def verdicts(*options):
     return {workload["name"]: workload["verdict"] for workload in json.loads(result.out)["workloads"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", [".", "specs"])
 @pytest.mark.parametrize("more", [{}, {**SETTINGS, "examples/chat.yaml": serving()}])
 def test_every_change_that_git_would_commit_is_compared(checkout, monkeypatch, folder, more):

@@ -11,6 +11,8 @@ from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import config, policy, serving
 
+pytestmark = pytest.mark.slow
+
 BARE = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: bare}\n"
 ROLE = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: reader}\n"
 

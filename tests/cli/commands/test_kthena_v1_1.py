@@ -10,6 +10,8 @@ from tests import gitrepo
 from tests.cli.shell import Team, create_team, run
 from tests.reconcile.support.specs import policy, routed, serving
 
+pytestmark = pytest.mark.slow
+
 IN_PLACE = "  rolloutStrategy: {type: ServingGroupRollingUpdate, updateMethod: InPlace}\n"
 HEADLESS = "  plugins: [{name: headless-service, type: BuiltIn}]\n"
 STEPS = "{steps: [1, 100%]}"
@@ -61,7 +63,6 @@ def chat(image="engine:1", extra=IN_PLACE, container=""):
     )
 
 
-@pytest.mark.slow
 def test_a_new_image_alone_changes_nothing_else_in_the_pods_and_abort_restores_it(users):
     users.push(chat())
     users.push(chat(container="args: [--fast]"))
@@ -101,7 +102,6 @@ def test_checks_need_the_label_and_the_gate_says_what_that_costs(users):
     assert "gitops-rollout.io/revision" in users.pod_template()["metadata"]["labels"]
 
 
-@pytest.mark.slow
 def test_a_revision_whose_label_stable_inherited_gets_another_when_checks_need_it(users):
     users.push(chat("engine:0", ""))
     for manifest in (chat("engine:1", ""), chat("engine:2")):
@@ -114,7 +114,6 @@ def test_a_revision_whose_label_stable_inherited_gets_another_when_checks_need_i
     assert users.pod_template()["metadata"]["labels"] != inherited
 
 
-@pytest.mark.slow
 def test_checks_that_come_after_the_first_step_are_reported_as_mixed(users):
     users.push(chat())
     users.push(chat("engine:2"))
@@ -177,7 +176,6 @@ def two_roles(second, strategy):
     return head + roles
 
 
-@pytest.mark.slow
 def test_parallel_changes_immutable_fields_and_leaves_stable_as_it_was_created(users):
     budget = "evictionStrategy: {protectionLevel: Role, roleMinAvailable: {%s: 1}}"
     coordination = "type: RoleRollingUpdate, roleCoordination: {maxSkew: %s, roles: [prefill, %s]}"

@@ -16,6 +16,8 @@ from tests.cli.support.local_files import PLAIN, commit, settings, write
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 
+pytestmark = pytest.mark.slow
+
 BASE = {"base/chat.yaml": PLAIN, "base/kustomization.yaml": "resources: [chat.yaml]\n"}
 SUBMODULE = '[submodule "shared"]\npath = specs/shared\nurl = ./shared\n'
 

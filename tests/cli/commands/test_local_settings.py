@@ -55,6 +55,7 @@ def test_default_policy_is_missing_only_from_the_whole_source(checkout):
     assert "STEPS_NOT_KEPT" in run("validate", "specs/team", "specs/policies").err
 
 
+@pytest.mark.slow
 def test_huge_kustomization_outside_a_checkout_is_refused(tmp_path):
     write(tmp_path, {"kustomization.yaml": f"resources: [{'a' * 5_000_000}]"})
     result = run("validate", tmp_path)

@@ -6,6 +6,8 @@ import pytest
 
 from tests.source.source_repo import serving
 
+pytestmark = pytest.mark.slow
+
 OLD_SPELLING = re.compile("NewGraph|renamesGraph")
 GATEWAY = "gateway: {parentRefs: [{name: edge}], implementation: istio, backend: Service, targetPort: 8000}"
 GRAPH = """\

@@ -13,6 +13,8 @@ from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 from tests.source.helm.charts import SERVING, chart, release
 
+pytestmark = pytest.mark.slow
+
 CHAT = ("ms/chat", "-n", "serving")
 
 
@@ -138,7 +140,6 @@ def test_a_rollback_in_staging_closes_the_open_gate(team: Team) -> None:
     assert "waiting for staging" in run_on_pipeline(team, "production", "once").out
 
 
-@pytest.mark.slow
 def test_overlays_that_rename_a_shared_base_wait_for_staging(tmp_path):
     program("kustomize")
     team = create_team(tmp_path)
@@ -195,7 +196,6 @@ def pass_both(team, files):
     return " ".join((result.out + result.err).split())
 
 
-@pytest.mark.slow
 def test_a_change_to_a_config_map_of_the_base_waits_for_staging(tmp_path):
     program("kustomize")
     team = create_team(tmp_path)
@@ -217,7 +217,6 @@ def test_a_change_to_a_config_map_of_the_base_waits_for_staging(tmp_path):
     assert "needs approval: update all pods" in run_on_pipeline(team, "production", "once").out
 
 
-@pytest.mark.slow
 def test_releases_of_one_chart_wait_for_staging_whatever_their_names_and_values(tmp_path):
     program("helm")
     team = create_team(tmp_path)

@@ -6,6 +6,8 @@ from tests import gitrepo
 from tests.cli.shell import Team
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 BAD = serving(image="engine:2", replicas=-4, policy="steps")
 
 

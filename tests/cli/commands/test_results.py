@@ -20,6 +20,8 @@ from tests.cli.support.rollouts import CHAT, _roll_out, commit_change
 from tests.prepared import committed_once
 from tests.reconcile.support.specs import policy, serving
 
+pytestmark = pytest.mark.slow
+
 
 @committed_once
 def _start_canary(team: Team) -> None:
@@ -179,7 +181,6 @@ def test_when_every_disk_is_full_the_error_names_the_disk(
     assert ("on the disk mounted at /" in first, "No space left on device" in first) == (True, True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", ["4k", "40k"])
 def test_a_disk_that_is_really_full_blocks_no_abort(canary: Team, size: str) -> None:
     private_mounts = ["unshare", "--map-root-user", "--mount"]

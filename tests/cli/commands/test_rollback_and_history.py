@@ -12,6 +12,8 @@ from tests.cli.shell import Team
 from tests.cli.support.rollouts import CHAT, LEGACY_HISTORY, _roll_out, commit_change, reason_and_command
 from tests.reconcile.support.specs import policy, serving
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def moved(team: Team) -> Team:

@@ -53,6 +53,7 @@ def test_diff_reports_whether_stable_workers_serve_both_revisions(
     )
 
 
+@pytest.mark.slow
 def test_plan_and_history_report_a_router_only_rollout(team: Team) -> None:
     team.commit({"policy.yaml": CONTRACT_ONE_POLICY, "chat.yaml": emit(graph(OLD))})
     team("once")

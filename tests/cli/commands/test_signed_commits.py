@@ -13,6 +13,8 @@ from tests.cli.shell import CommandResult, Team, run
 from tests.keys import PHRASE, allowed_signers_line, gpg_key, ssh_key
 from tests.reconcile.support.specs import policy, serving
 
+pytestmark = pytest.mark.slow
+
 CHAT = ("ms/chat", "-n", "serving")
 
 

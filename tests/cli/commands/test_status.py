@@ -7,6 +7,8 @@ from tests.cli.shell import Team
 from tests.cli.support.rollouts import CHAT, commit_change, reason_and_command
 from tests.reconcile.support.specs import policy, serving
 
+pytestmark = pytest.mark.slow
+
 
 def details(team: Team, *options: str) -> str:
     """Return the output of `status chat` with single spaces."""

@@ -2,9 +2,13 @@
 
 import shutil
 
+import pytest
+
 from gitops_rollout.reconcile.reconciler import Reconciler
 from tests.cli.shell import create_team
 from tests.reconcile.support.specs import policy, serving
+
+pytestmark = pytest.mark.slow
 
 
 def test_skipping_workloads_at_rest_changes_no_output(tmp_path, monkeypatch):

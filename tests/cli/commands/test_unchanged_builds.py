@@ -11,6 +11,8 @@ from tests.cli.support.local_files import PLAIN, commit, write
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 
+pytestmark = pytest.mark.slow
+
 WORKLOAD = PLAIN.replace("name: chat", "name: {{ .Release.Name }}\n  namespace: {{ .Values.target }}") + (
     "            envFrom: [{configMapRef: {name: {{ .Release.Name }}-engine}}]\n"
 )

@@ -12,6 +12,8 @@ from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import serving
 from tests.service.dashboard_server import team_settings
 
+pytestmark = pytest.mark.slow
+
 CHAT = ("ms/chat", "-n", "serving")
 
 

@@ -47,6 +47,7 @@ def test_pass_warns_that_revision_affinity_is_not_kept(graph: Team) -> None:
     assert "AFFINITY_NOT_KEPT" in graph("once").err
 
 
+@pytest.mark.slow
 def test_approval_publishes_the_whole_graph(graph: Team) -> None:
     graph.commit({"chat.yaml": GRAPH.replace("1.4.0", "1.5.0")})
     graph("once")

@@ -10,6 +10,8 @@ from tests.cli.shell import run
 from tests.cli.support.printed_commands import SETTINGS, commands_in, paste, prepared, two
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["prepared", "two"]
 
 

@@ -11,6 +11,8 @@ from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import NOON
 
+pytestmark = pytest.mark.slow
+
 
 def test_healthy_pipeline_passes_and_no_probe_branch_remains(stable: Team) -> None:
     before = gitrepo.git(stable.output, "for-each-ref")

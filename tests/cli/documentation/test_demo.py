@@ -16,6 +16,8 @@ from tests import gitrepo
 from tests.manual.guide import missing_lines, read_blocks
 from tests.project.checkout import ROOT
 
+pytestmark = pytest.mark.slow
+
 DEMO = [sys.executable, str(ROOT / "examples/demo.py")]
 ENVIRONMENT = {**os.environ, "LC_ALL": "C.UTF-8", "COLUMNS": "80"}
 
@@ -87,7 +89,6 @@ def test_readme_shows_what_the_demo_prints(demo):
     assert f"\n\n{shown.strip()}\n\n" in demo[1], "the excerpt must be a whole scene"
 
 
-@pytest.mark.slow
 def test_options_show_every_command_and_serve_the_dashboard(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]

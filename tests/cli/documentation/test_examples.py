@@ -23,6 +23,8 @@ from tests.rollout.support.routed import ALL_GATES
 from tests.servers.api_server import Answer, ApiServer
 from tests.servers.crds import DYNAMO, KTHENA, MODEL_ROUTES, PLURALS, ROUTES, install_crds
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass(frozen=True)
 class Example:
@@ -87,17 +89,8 @@ EXAMPLES = [
 ]
 
 
-QUICK = ("01-first-rollout", "04-dynamo-graph")
-"""Examples that run by default. The others are marked slow."""
-
-
 TESTED_ELSEWHERE = ("08-unattended-canary", "09-external-evaluation")
 """Examples that need more than approvals. tests/e2e and the tests of `check` roll them out."""
-
-
-def marks_for(example: Example) -> pytest.MarkDecorator | tuple[()]:
-    """Return the `slow` mark unless the example is a quick one."""
-    return () if example.folder in QUICK else pytest.mark.slow
 
 
 def require_programs(folder: str) -> None:
@@ -113,11 +106,7 @@ def test_every_example_is_run() -> None:
     assert folders == {example.folder for example in EXAMPLES} | set(TESTED_ELSEWHERE)
 
 
-@pytest.mark.parametrize(
-    "folder",
-    [pytest.param(example.folder, marks=marks_for(example)) for example in EXAMPLES]
-    + [pytest.param(folder, marks=pytest.mark.slow) for folder in TESTED_ELSEWHERE],
-)
+@pytest.mark.parametrize("folder", [*(example.folder for example in EXAMPLES), *TESTED_ELSEWHERE])
 def test_the_commands_of_an_example_can_be_copied(folder: str, program: Path, tmp_path: Path) -> None:
     require_programs(folder)
     page = ROOT / "examples" / folder / "README.md"
@@ -143,7 +132,7 @@ class CompletedExample:
 
 @pytest.fixture(
     scope="module",
-    params=[pytest.param(example, id=example.folder, marks=marks_for(example)) for example in EXAMPLES],
+    params=[pytest.param(example, id=example.folder) for example in EXAMPLES],
 )
 def played(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> CompletedExample:
     """Publish each example, change it and approve every gate."""
@@ -165,7 +154,6 @@ def played(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     )
 
 
-@pytest.mark.sampled(2)
 def test_an_example_goes_from_one_revision_to_the_next(played: CompletedExample) -> None:
     team, example = played.team, played.example
     assert played.steps == [*example.steps, "complete"]
@@ -178,7 +166,6 @@ def test_an_example_goes_from_one_revision_to_the_next(played: CompletedExample)
     assert all(workload["kind"] in commit_kinds for commit_kinds in kinds)
 
 
-@pytest.mark.sampled(1)
 def test_api_server_accepts_every_commit_of_an_example(played: CompletedExample, server: ApiServer) -> None:
     install_crds(server, KTHENA, DYNAMO, *ROUTES, *MODEL_ROUTES)
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "serving"}})

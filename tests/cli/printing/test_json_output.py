@@ -20,6 +20,8 @@ from tests.cli.support.json_keys import (
 )
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 CHAT = ("ms/chat", "-n", "serving")
 
 

@@ -19,6 +19,8 @@ from tests.cli.support.printed_commands import (
 )
 from tests.cli.support.rollouts import CHAT
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["prepared", "two"]
 
 

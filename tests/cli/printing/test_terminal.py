@@ -11,6 +11,8 @@ import pytest
 from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import policy, serving
 
+pytestmark = pytest.mark.slow
+
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
@@ -59,7 +61,6 @@ def asked(stable: Team) -> Team:
 
 
 @pytest.mark.parametrize("columns", [40, 80, 140])
-@pytest.mark.sampled(1)
 def test_the_overview_fits_the_terminal(asked: Team, columns: int) -> None:
     shown = ESCAPES.sub("", run_on_terminal(columns, "status", *asked.where))
     rows = [line for line in shown.splitlines() if line[1:5] == " ms/"]

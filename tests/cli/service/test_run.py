@@ -26,6 +26,8 @@ from tests.cli.shell import Team, start_process
 from tests.cli.support.processes import read_log_until_published, wait_for_exit, write_settings
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_failing_pipeline_does_not_stop_the_other(team: Team, tmp_path: Path) -> None:
     team.commit({"chat.yaml": serving()})

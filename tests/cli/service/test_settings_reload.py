@@ -7,12 +7,15 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
 import requests
 
 from tests import gitrepo
 from tests.cli.shell import Team, start_process
 from tests.cli.support.processes import wait_until
 from tests.reconcile.support.specs import serving
+
+pytestmark = pytest.mark.slow
 
 
 def settings_text(team: Team, *outputs: Path) -> str:

@@ -17,6 +17,8 @@ from tests.cli.shell import Team, start_process
 from tests.cli.support.processes import read_log_until_published, wait_for_exit, write_settings
 from tests.reconcile.support.specs import serving
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def collector() -> Iterator[tuple[str, list[Any]]]:

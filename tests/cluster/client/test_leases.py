@@ -111,7 +111,6 @@ def test_one_of_three_is_killed_and_every_destination_gets_every_change_once(
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@pytest.mark.repeats("test_one_of_three_is_killed_and_every_destination_gets_every_change_once")
 def test_replicas_are_killed_at_random_over_fifty_destinations(server: ApiServer, tmp_path: Path) -> None:
     minutes = float(os.environ.get("GITOPS_ROLLOUT_MINUTES", "2" if LONG else "0.5"))
     end, kills = time.monotonic() + 60 * minutes, 0

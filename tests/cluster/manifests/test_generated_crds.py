@@ -54,7 +54,6 @@ def test_a_stand_in_has_upstream_s_name_scope_and_versions(file):
 
 
 @pytest.mark.real
-@pytest.mark.repeats(*SAMPLE)
 def test_rollouts_run_without_the_outside_data(tmp_path):
     for name in ("etcd", "kube-apiserver", "kubectl"):
         program(name)

@@ -14,6 +14,8 @@ from gitops_rollout.simulate.cluster.api_view import ApiView
 from gitops_rollout.simulate.source import AFTER, SimulatedSource
 from tests.simulate.support.full_cluster import KINDS, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 
+pytestmark = pytest.mark.slow
+
 GPU = "requests.nvidia.com/gpu"
 WORKERS = {"serving": 1, "graph": 2}
 both_kinds = pytest.mark.parametrize("kind", KINDS)

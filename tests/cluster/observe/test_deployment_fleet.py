@@ -45,7 +45,6 @@ def list_planned(fleet):
     return {call.args[2].key.name for call in plan.call_args_list}
 
 
-@pytest.mark.sampled(1)
 def test_waiting_deployments_are_planned_only_after_a_change(fleet):
     fleet.commit("engine:2")
     fleet.once()

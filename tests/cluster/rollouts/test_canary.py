@@ -1,14 +1,11 @@
 """Test the canary of example 05 on a real API server. Users only merge the gates of its four steps."""
 
-import pytest
-
 from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import Stage
 from tests.servers.kthena import HASH
 
 
-@pytest.mark.repeats("test_canary_under_load.py")
 def test_the_canary_takes_exactly_four_merges(canary: Stage) -> None:
     adopted = canary.until("Stable").state
     assert (canary.merged, canary.routes()) == ([], ["chat-rollout"])

@@ -14,7 +14,6 @@ from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 @pytest.mark.parametrize(
     ("result", "end", "version"), [("success", "Stable", "0.10.2"), ("failure", "Failed", "0.10.1")]
 )
-@pytest.mark.sampled(1)
 def test_a_commit_status_on_a_draft_pull_request_decides_the_rollout(server, tmp_path, result, end, version):
     with on_github(tmp_path) as ground:
         forge = {

@@ -3,8 +3,6 @@
 import shutil
 from unittest import mock
 
-import pytest
-
 from gitops_rollout.kinds.registry import KINDS, KINDS_BY_ALIAS
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
@@ -71,7 +69,6 @@ def start_routed(server, folder, **settings):
     return stage, router
 
 
-@pytest.mark.repeats("tests/manual/test_recovery.py")
 def test_a_renamed_object_is_adopted_with_its_route_and_the_source_gets_a_gate(server, tmp_path):
     stage, router = start_routed(server, tmp_path)
     files = gitrepo.paths(stage.team.output)

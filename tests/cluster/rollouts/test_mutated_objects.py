@@ -48,7 +48,6 @@ def codes(report: Report) -> tuple[list[str], list[str]]:
 
 
 @pytest.mark.parametrize(("apply", "respeller"), [(True, "operator"), (True, "webhook"), (False, "operator")])
-@pytest.mark.sampled(1)
 def test_a_mutated_workload_is_rolled_out_and_aborted(
     server: ApiServer, tmp_path: Path, apply: bool, respeller: str
 ) -> None:

@@ -74,7 +74,6 @@ def test_no_request_fails_or_mixes_revisions(told: Stage) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.repeats("tests/simulate/test_in_place.py")
 def test_in_place_routers_keep_the_revisions_apart(told: Stage) -> None:
     *_, traffic = switch_to_in_place(told).players
     with graph_crd_with_partitions(told.server):
@@ -91,7 +90,6 @@ def test_in_place_routers_keep_the_revisions_apart(told: Stage) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.repeats("tests/simulate/test_in_place.py")
 def test_in_place_new_routers_use_old_workers_only_with_a_contract(told: Stage) -> None:
     player, _, traffic = switch_to_in_place(told).players
     with graph_crd_with_partitions(told.server):

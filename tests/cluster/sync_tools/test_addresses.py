@@ -18,7 +18,6 @@ pytestmark = [
 ]
 
 
-@pytest.mark.sampled(1)
 def test_first_service_outlives_its_graph(environment):
     pipeline, namespace = environment.pipeline, environment.namespace
     install_crds(pipeline.server, DYNAMO)

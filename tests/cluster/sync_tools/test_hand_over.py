@@ -63,7 +63,6 @@ def wait_until_gone(environment, name="old"):
     environment.until(lambda: environment.objects.get(environment.sync_object(name)) is None)
 
 
-@pytest.mark.sampled(1)
 def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment):
     before = run_under(environment, environment.syncing("old", "specs"))
     assert (owners(environment)["old"]["state"], owners(environment)["old"]["safeToRemove"]) == (
@@ -95,7 +94,6 @@ def test_the_old_owner_can_be_deleted_before_the_output_is_published(environment
 
 
 @pytest.mark.parametrize("parent", ["folder", "declaring"])
-@pytest.mark.sampled(2)
 def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(environment, parent):
     old = environment.syncing("old", "specs")
     if parent == "declaring" and environment.tool.name == "argocd":
@@ -134,7 +132,6 @@ def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(environm
     assert environment.uids() == before
 
 
-@pytest.mark.sampled(1)
 def test_an_owner_of_other_objects_is_stopped_only_on_request(environment):
     environment.pipeline.overrides["source"] = {
         "url": str(environment.pipeline.team.source),
@@ -166,7 +163,6 @@ def test_an_owner_of_other_objects_is_stopped_only_on_request(environment):
     assert environment.uids() == before
 
 
-@pytest.mark.sampled(1)
 def test_an_owner_of_other_objects_can_be_kept(environment):
     environment.commit_objects("apps/web.yaml", reference("v1", "ConfigMap", environment.namespace, "web"))
     resources = ["web.yaml", "../specs"]
@@ -198,7 +194,6 @@ def test_an_owner_of_other_objects_can_be_kept(environment):
     assert (environment.uids(), owners(environment)) == (before, {})
 
 
-@pytest.mark.sampled(1)
 def test_an_interrupted_hand_over_is_finished_by_the_next(environment, monkeypatch):
     before = run_under(environment, environment.syncing("old", "specs"))
     patch, allowed = KubernetesEditor.patch, []
@@ -221,7 +216,6 @@ def test_an_interrupted_hand_over_is_finished_by_the_next(environment, monkeypat
     assert environment.uids() == before
 
 
-@pytest.mark.sampled(1)
 def test_the_marks_of_a_deleted_owner_are_removed_while_the_output_syncs(environment):
     old = environment.syncing("old", "specs")
     before = run_under(environment, old)
@@ -250,7 +244,6 @@ def test_the_marks_of_a_deleted_owner_are_removed_while_the_output_syncs(environ
     assert before.items() <= environment.uids().items()
 
 
-@pytest.mark.sampled(1)
 def test_nothing_is_stopped_while_the_output_differs_or_a_spec_is_refused(environment):
     run_under(environment, environment.syncing("old", "specs"))
     environment.pipeline.commit({"notes.yaml": config(value="not synced yet")})

@@ -157,7 +157,6 @@ def follow_remedies_and_take(repository, owner_id, is_kept):
 
 
 @pytest.mark.parametrize("is_kept", [True, False], ids=["kept", "stopped"])
-@pytest.mark.sampled(1)
 def test_a_hand_over_keeps_the_patch_and_both_neighbours(environment, is_kept, monkeypatch, tmp_path_factory):
     monkeypatch.chdir(tmp_path_factory.mktemp("checkout"))
     if not environment.tool.real:
@@ -202,7 +201,6 @@ def test_a_hand_over_keeps_the_patch_and_both_neighbours(environment, is_kept, m
     assert (mark.name == "old") == is_kept
 
 
-@pytest.mark.sampled(1)
 def test_an_owner_that_renames_the_workload_holds_the_hand_over(environment):
     environment.pipeline.commit(
         {"chat.yaml": serving(replicas=1), "kustomization.yaml": "resources: [chat.yaml]"}
@@ -223,7 +221,6 @@ def test_an_owner_that_renames_the_workload_holds_the_hand_over(environment):
     assert not environment.objects.get(old)["spec"].get("suspend")
 
 
-@pytest.mark.sampled(1)
 def test_installed_sync_objects_without_the_account_or_project_hold_the_hand_over(environment):
     repository = Repository(environment)
     repository.start()

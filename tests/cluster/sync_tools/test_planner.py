@@ -107,7 +107,6 @@ def play(stage):
         assert not any("scalingAdapter" in component for component in scalers.components().values())
 
 
-@pytest.mark.repeats("test_count_survives_direct_apply")
 def test_count_survives_a_sync_tool(environment):
     stage = create_stage(environment.pipeline)
     stage.once()

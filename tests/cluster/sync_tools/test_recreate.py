@@ -40,7 +40,6 @@ def run_printed_command(stage):
     assert (taken.code, "Argo CD can now move" in taken.err) == (0, True), taken.out + taken.err
 
 
-@pytest.mark.sampled(0)
 def test_object_and_its_last_template_stay(stage, environment):
     workload = stage.workload
     uid = stage.live(*workload)["metadata"]["uid"]

@@ -70,7 +70,6 @@ def watch_clients(stage):
     return callers
 
 
-@pytest.mark.sampled(1)
 def test_abort_from_all_traffic_needs_no_other_object(stage, environment):
     callers = watch_clients(stage)
     run_until(stage, lambda: has_moved(stage))
@@ -89,7 +88,6 @@ def test_abort_from_all_traffic_needs_no_other_object(stage, environment):
     assert "immutable" in stage.typed("doctor").out
 
 
-@pytest.mark.repeats("tests/reconcile/objects/test_service_move.py")
 def test_undone_move_deletes_nothing_and_a_deletion_still_works(stage):
     watch_clients(stage)
     run_until(stage, lambda: has_moved(stage))

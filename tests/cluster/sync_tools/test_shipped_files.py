@@ -39,7 +39,6 @@ def test_deleting_the_sync_objects_deletes_nothing_that_runs(environment):
     assert environment.uids() == before
 
 
-@pytest.mark.sampled(1)
 def test_the_last_other_object_beside_a_routed_workload_is_pruned(environment):
     """Usually it is the route that the generated one replaces, and which would keep its traffic."""
     deploy(environment, **{"notes.yaml": config(), "policy.yaml": routed()})
@@ -64,7 +63,6 @@ def test_a_sync_ends_although_no_pod_is_ready(environment):
     assert "status" not in environment.pipeline.get("ModelServing", "chat").body
 
 
-@pytest.mark.sampled(1)
 def test_a_deletion_through_both_gates_removes_even_the_last_workload(environment):
     deploy(environment)
     environment.pipeline.commit({"chat.yaml": None, "policy.yaml": policy()})  # an empty source is refused

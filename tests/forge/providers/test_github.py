@@ -80,6 +80,7 @@ def test_unchanged_list_is_served_from_the_etag_cache(github: GitHubTestbed) -> 
     assert github.speaker.asked[-1].endswith(" 304")
 
 
+@pytest.mark.slow
 def test_old_open_pull_request_is_listed_despite_many_newer_closed_ones(github: GitHubTestbed) -> None:
     old = propose_gate(github)
     for number in range(51):

@@ -66,6 +66,7 @@ def test_key_file_without_a_private_key_is_refused(app: InstalledApp) -> None:
         AppToken(app, lambda: NOW).read()
 
 
+@pytest.mark.slow
 def test_a_valid_token_outlasts_an_outage_of_the_api(github: GitHubTestbed, app: InstalledApp) -> None:
     now = [NOW]
     token = AppToken(app, lambda: now[0])

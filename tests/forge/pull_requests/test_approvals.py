@@ -19,6 +19,8 @@ from tests.forge.support.testbed import MEL, STRANGER, eventually
 from tests.reconcile.support import specs
 from tests.reconcile.support.world import image, partition
 
+pytestmark = pytest.mark.slow
+
 GITEA = pytest.mark.parametrize("ground", ["gitea"], indirect=True)
 FAKE_FORGES = pytest.mark.parametrize("ground", ["github", "gitlab"], indirect=True)
 ANA = "ana"
@@ -77,7 +79,6 @@ def test_a_group_has_the_status_and_a_forged_one_is_corrected(asked):
     assert status(asked)[0] is CommitState.FAILURE
 
 
-@pytest.mark.slow
 @GITEA
 def test_branch_protection_stops_an_edited_gate_but_not_an_updated_one(asked):
     asked.on.require(GATE_STATUS_NAME)
@@ -125,7 +126,6 @@ def push_image(source, who, tag, branch="main"):
     source.server.git(clone, MEL, "push", "--quiet", "origin", f"HEAD:refs/heads/{branch}")
 
 
-@pytest.mark.slow
 @GITEA
 def test_the_author_alone_cannot_roll_out_but_can_roll_back(team, tmp_path):
     push_image(require_second_person(team, tmp_path), MEL, "vllm:3")
@@ -151,7 +151,6 @@ def test_the_author_alone_cannot_roll_out_but_can_roll_back(team, tmp_path):
     assert ("rollback" in team.request().content.title, status(team)[0]) == (True, CommitState.SUCCESS)
 
 
-@pytest.mark.slow
 @GITEA
 def test_every_author_of_a_squashed_change_is_excluded_also_from_promoting(team, tmp_path):
     source = require_second_person(team, tmp_path)
@@ -171,7 +170,6 @@ def test_every_author_of_a_squashed_change_is_excluded_also_from_promoting(team,
     assert image(team) == "vllm:1"
 
 
-@pytest.mark.slow
 @GITEA
 def test_an_author_without_an_account_requires_one_more_approval(team, tmp_path):
     push_image(require_second_person(team, tmp_path), "ghost", "vllm:3")
@@ -204,7 +202,6 @@ def merge_history(team, tmp_path):
     return [event for event in json.loads(result.stdout)["events"] if "merge" in event], result.stderr
 
 
-@pytest.mark.slow
 @GITEA
 def test_history_names_approver_and_merger_under_every_merge_style(team, tmp_path):
     team.commit({"specs/policy.yaml": specs.policy(spec="{steps: [1, 2, 3, 100%]}")})

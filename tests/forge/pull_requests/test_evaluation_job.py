@@ -89,7 +89,6 @@ def run_job(ground, folder, gateway):
     ("candidate", "passed", "reason"),
     [(RIGHT_ANSWERS, True, "3 of 3 answers correct"), ((200, "42"), False, "1 of 3 answers correct")],
 )
-@pytest.mark.sampled(2)
 def test_the_job_reports_one_verdict_for_our_own_gate(ground, tmp_path, candidate, passed, reason):
     team = wait_for_check(ground, tmp_path)
     gate = team.request()

@@ -27,7 +27,6 @@ def advance(team):
     return team.refs()[team.gate()]
 
 
-@pytest.mark.any_forge
 def test_a_status_on_a_rewritten_gate_counts_without_any_cache(asked):
     require_check(asked)
     evaluated = advance(asked)
@@ -44,7 +43,6 @@ def test_a_status_on_a_rewritten_gate_counts_without_any_cache(asked):
     assert asked.poll().had_nothing_to_push
 
 
-@pytest.mark.any_forge
 def test_a_failure_rolls_back_and_its_gate_counts_for_no_later_attempt(asked):
     require_check(asked, "Rollback")
     evaluated = advance(asked)

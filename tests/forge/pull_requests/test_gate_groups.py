@@ -10,6 +10,8 @@ from tests.forge.support.testbed import MEL, ForgeTestbed
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import image
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("chat", "code", "draw")
 
 
@@ -32,7 +34,6 @@ def merge_open_request(fleet: Team) -> PullRequest:
     return request
 
 
-@pytest.mark.any_forge
 def test_group_has_one_pull_request_per_step(fleet: Team) -> None:
     first = merge_open_request(fleet)
     assert first.content.title == "3 workloads (test), step 1: vllm 2"
@@ -45,8 +46,6 @@ def test_group_has_one_pull_request_per_step(fleet: Team) -> None:
     assert shown == {fleet.request().url}
 
 
-@pytest.mark.slow
-@pytest.mark.any_forge
 def test_command_applies_to_every_workload_of_the_group(fleet: Team) -> None:
     merge_open_request(fleet)
     fleet.on.comment(MEL, fleet.request().number, "/rollout abort")
@@ -54,7 +53,6 @@ def test_command_applies_to_every_workload_of_the_group(fleet: Team) -> None:
     assert {image(fleet, name=name) for name in NAMES} == {"vllm:1"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ground", ["gitlab"], indirect=True)
 def test_command_can_select_one_workload_of_the_group(fleet: Team) -> None:
     first = merge_open_request(fleet)
@@ -63,8 +61,6 @@ def test_command_can_select_one_workload_of_the_group(fleet: Team) -> None:
     assert [image(fleet, name=name) for name in NAMES] == ["vllm:2", "vllm:1", "vllm:2"]
 
 
-@pytest.mark.slow
-@pytest.mark.any_forge
 def test_closing_the_pull_request_declines_every_workload(fleet: Team) -> None:
     fleet.on.shut(MEL, fleet.request().number)
     fleet.settle()

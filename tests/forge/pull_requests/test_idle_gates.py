@@ -69,7 +69,6 @@ def poll_idly(team, seconds):
     return list(team.on.speaker.asked), team.on.speaker.charged()
 
 
-@pytest.mark.sampled(1)
 def test_a_thousand_idle_gates_cost_no_more_than_ten(ground, tmp_path):
     count = 1000 if LONG and ground.kind == "github" else 120  # opening 1,000 takes minutes
     refresh_only_for_lists(ground)
@@ -112,7 +111,6 @@ def test_an_automatic_gate_waits_for_its_review_for_free_on_github(asked):
     assert ground.hosted.requests[number].state == "merged"
 
 
-@pytest.mark.sampled(1)
 def test_gates_that_wait_for_a_check_are_polled_in_turns(ground, tmp_path):
     team = open_gates(ground, tmp_path, 30, evaluated=30)
     commits = {request.commit for request in team.requests()}
@@ -122,7 +120,6 @@ def test_gates_that_wait_for_a_check_are_polled_in_turns(ground, tmp_path):
     assert polled[0] | polled[1] == commits
 
 
-@pytest.mark.sampled(1)
 def test_every_gate_gets_its_turn_in_a_job_that_keeps_no_cache(ground, tmp_path, monkeypatch):
     monkeypatch.setattr("gitops_rollout.forge.idle_gates._POLLED_CHANGED", 2)
     team = open_gates(ground, tmp_path, 14, evaluated=0)

@@ -147,7 +147,6 @@ def test_an_outdated_gate_leaves_the_merge_queue_and_stops_no_other(asked):
     assert (asked.poll().failures, len(asked.requests())) == ((), 2)
 
 
-@pytest.mark.any_forge
 def test_deleting_an_edited_branch_restores_the_gate(asked):
     first = asked.request()
     edited = asked.on.push(first.branch, "by hand\n", on=first.branch, who=MEL)

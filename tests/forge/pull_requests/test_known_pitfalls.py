@@ -15,7 +15,6 @@ from tests.reconcile.support.world import codes, image
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.any_forge
 def test_closed_gate_stays_closed_until_the_next_revision(asked: Team) -> None:
     asked.on.shut(MEL, asked.request().number)
     for _ in range(3):
@@ -36,7 +35,6 @@ def test_gate_merged_outside_the_forge_is_not_proposed_again(asked: Team) -> Non
     assert asked.request().number != first.number
 
 
-@pytest.mark.any_forge
 def test_conflicting_gate_branch_is_rebuilt_in_the_same_pull_request(asked: Team) -> None:
     first = asked.request()
     asked.commit({"specs/policy.yaml": policy(spec="{steps: [1, 50%, 100%], revisionHistoryLimit: 5}")})
@@ -49,7 +47,6 @@ def test_conflicting_gate_branch_is_rebuilt_in_the_same_pull_request(asked: Team
     assert image(asked) == "vllm:2"
 
 
-@pytest.mark.any_forge
 def test_edited_gate_branch_is_kept_and_the_next_gate_uses_a_new_one(asked: Team) -> None:
     first = asked.request()
     theirs = asked.on.push(first.branch, "by hand\n", on=first.branch)
@@ -60,7 +57,6 @@ def test_edited_gate_branch_is_kept_and_the_next_gate_uses_a_new_one(asked: Team
     assert "vllm 3" in asked.request().content.title
 
 
-@pytest.mark.any_forge
 def test_forgotten_gate_gets_one_reminder_across_replicas(asked: Team) -> None:
     assert asked.pipeline.forge is not None
     asked.configure(forge=replace(asked.pipeline.forge, remind_after=86_400))
@@ -72,7 +68,6 @@ def test_forgotten_gate_gets_one_reminder_across_replicas(asked: Team) -> None:
     assert (warned, "has waited for more than" in reminder.body) == ([True, False, False], True)
 
 
-@pytest.mark.any_forge
 def test_conflict_on_an_edited_gate_is_reported_and_left_unresolved(asked: Team) -> None:
     first = asked.request()
     theirs = asked.on.push(first.branch, "by hand\n", on=first.branch)

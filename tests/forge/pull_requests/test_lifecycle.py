@@ -9,11 +9,12 @@ from tests.reconcile.support import specs
 from tests.reconcile.support.specs import policy
 from tests.reconcile.support.world import image, partition
 
+pytestmark = pytest.mark.slow
+
 ON_GITEA = pytest.mark.parametrize("ground", ["gitea"], indirect=True)
 """Behaviour that does not depend on the forge is tested on the real Gitea only."""
 
 
-@pytest.mark.any_forge
 def test_rollout_takes_one_merge_per_gate(asked: Team) -> None:
     for how in ("merge", "squash", "rebase", "merge"):
         asked.on.merge(MEL, asked.request().number, how)
@@ -31,7 +32,6 @@ def test_idle_pass_changes_no_pull_request(asked: Team) -> None:
     assert asked.requests(None) == before
 
 
-@pytest.mark.any_forge
 def test_status_links_to_the_open_pull_request(asked: Team) -> None:
     asked.settle()
     with asked.open() as pipeline:
@@ -113,7 +113,6 @@ def test_automatic_gate_is_merged_once_required_statuses_succeed(asked: Team) ->
     eventually(lambda: asked.poll() is not None and image(asked) == "vllm:2")
 
 
-@pytest.mark.any_forge
 def test_two_replicas_open_one_pull_request_per_gate(asked: Team) -> None:
     asked.on.merge(MEL, asked.request().number)
     asked.replica().poll()

@@ -25,7 +25,6 @@ def solo(ground, tmp_path):
     return team
 
 
-@pytest.mark.any_forge
 def test_the_owner_declines_retries_approves_and_aborts(solo):
     solo.on.forge.withdraw(solo.request())
     solo.poll()

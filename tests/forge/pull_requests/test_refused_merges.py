@@ -20,7 +20,6 @@ def blocked_by(workload):
     return workload_metrics_of("default", workload).blocked
 
 
-@pytest.mark.any_forge
 def test_a_missing_review_is_a_wait_and_a_foreign_check_a_refusal(asked):
     asked.on.require_approvals(1)
     make_gate_automatic(asked)

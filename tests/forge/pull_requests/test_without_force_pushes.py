@@ -52,7 +52,6 @@ def test_branches_that_cannot_be_deleted_stay_closed_and_block_no_gate(asked, mo
     assert "Replaced by !2." in asked.on.hosted.requests[1].body
 
 
-@pytest.mark.any_forge
 @pytest.mark.parametrize("ground", ["gitea"], indirect=True)
 def test_a_protected_gate_moves_on_gitea(asked):
     protect_gates_on_gitea(asked.on)

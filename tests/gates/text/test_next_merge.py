@@ -38,6 +38,7 @@ def test_detaching_a_route_takes_its_second_merge():
     assert stage.state.has_route
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("gate", [GateMode.MERGE, GateMode.ONCE])
 def test_each_step_announces_the_merge_that_follows_it(gate):
     pool = Pool(8)

@@ -28,6 +28,7 @@ def offer(folder, fields):
     return view_of(report, world.now).cause, text.partition("Details:")[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "pods", "effect"),
     [("", "restarts 1 pod", "update all pods"), (PARALLEL, "adds 1 pod next to stable", "replace all pods")],

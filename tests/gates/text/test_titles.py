@@ -79,6 +79,7 @@ def last_commit(world, part):
     return gitrepo.git(world.output, "log", "-1", f"--format={part}", world.gate()).strip()
 
 
+@pytest.mark.slow
 def test_a_title_names_the_flag_and_its_new_value(tmp_path):
     world = World(tmp_path)
     offer(world)
@@ -88,6 +89,7 @@ def test_a_title_names_the_flag_and_its_new_value(tmp_path):
     assert view_of(report, world.now).change.summary == "--max-model-len 16384"
 
 
+@pytest.mark.slow
 def test_a_gate_with_the_title_of_an_earlier_release_stays_open(tmp_path, monkeypatch):
     world = World(tmp_path)
     with monkeypatch.context() as earlier:

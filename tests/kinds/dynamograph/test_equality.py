@@ -97,6 +97,7 @@ def real_graphs() -> Iterator[tuple[Path, Object]]:
                 yield path, document.value
 
 
+@pytest.mark.slow
 def test_real_graphs_are_accepted_except_for_known_defects() -> None:
     results = {path.name: checked(value) for path, value in real_graphs()}
     refusals = {name: result for name, result in results.items() if result.spec is None}
@@ -108,6 +109,7 @@ def test_real_graphs_are_accepted_except_for_known_defects() -> None:
     assert codes <= {"REQUIRED", "NAME", "NAME_TOO_LONG"}
 
 
+@pytest.mark.slow
 def test_every_real_graph_is_rendered_as_it_was_written() -> None:
     for path, value in real_graphs():
         spec = checked(value).spec

@@ -2,6 +2,7 @@
 
 from copy import deepcopy
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -15,6 +16,8 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.kinds.dynamograph.manifests import accepted
 from tests.kinds.dynamograph.respell import respelled
 from tests.kinds.dynamograph.strategies import graphs, valid_updates, version_twins
+
+pytestmark = pytest.mark.slow
 
 PLAIN = Injection({})
 LABEL = {"gitops-rollout.io/revision": "r1"}

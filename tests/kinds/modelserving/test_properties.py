@@ -2,6 +2,7 @@
 
 from copy import deepcopy
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -15,6 +16,8 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.kinds.modelserving.manifests import KIND, accepted
 from tests.kinds.modelserving.strategies import servings
 from tests.respell import respelled
+
+pytestmark = pytest.mark.slow
 
 PLAIN = Injection({})
 LABEL = {"gitops-rollout.io/revision": "r1"}

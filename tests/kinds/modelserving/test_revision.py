@@ -106,6 +106,7 @@ def test_the_text_keeps_order_spelling_and_absence() -> None:
     assert spec.text["spec"] == {"template": {"roles": [DECODE, role("prefill", entry)]}}
 
 
+@pytest.mark.slow
 def test_16_canonical_form_is_independent_of_the_hash_seed() -> None:
     value = serving(PREFILL, DECODE, plugins=[labels({"a": 1, "b": {"c": 2, "d": None}})])
     program = (

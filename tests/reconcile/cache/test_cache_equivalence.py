@@ -14,6 +14,8 @@ from tests.drawn import drawn
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 FILE = "rollouts/serving/chat/capacity/modelserving.yaml"
 FOLDER_POLICY_METADATA = "{name: all, annotations: {gitops-rollout.io/folder: specs}}"
 
@@ -116,7 +118,6 @@ def check_same_refs(events: list[str]) -> None:
             assert cached.refs() == uncached.refs(), event
 
 
-@pytest.mark.slow
 @drawn(15, phases=(Phase.explicit, Phase.reuse, Phase.generate))
 @given(st.lists(st.sampled_from(sorted(EVENTS)), min_size=4, max_size=14))
 def test_the_cache_changes_nothing_for_random_events(events: list[str]) -> None:

@@ -15,6 +15,8 @@ from tests.reconcile.support.scenarios import merged_gate, two_changes
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import NOON, World, codes, image
 
+pytestmark = pytest.mark.slow
+
 
 def pass_cache_file(world: World) -> Path:
     (path,) = world.cache.glob("*/memory.json")

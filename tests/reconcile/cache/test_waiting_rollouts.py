@@ -26,6 +26,8 @@ from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World, codes, key
 
+pytestmark = pytest.mark.slow
+
 STEPS = "steps: [1, 50%, 100%]"
 
 
@@ -392,7 +394,6 @@ def try_command(world, command):
         return
 
 
-@pytest.mark.slow
 @drawn(8, phases=(Phase.explicit, Phase.reuse, Phase.generate))
 @given(
     history=st.lists(

@@ -10,9 +10,10 @@ from tests.reconcile.support.moments import Crash, Moments, crash
 from tests.reconcile.support.scenarios import SCENARIOS, parametrize_scenarios
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
-@pytest.mark.sampled(4)
 def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()
@@ -27,7 +28,6 @@ def test_a_pass_that_dies_at_any_moment_is_finished_by_the_next(world: World, sc
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave", "removal")
-@pytest.mark.sampled(5)
 def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()
@@ -38,7 +38,6 @@ def test_losing_the_cache_after_a_pass_changes_nothing(world: World, scenario: s
     assert settled_refs(world) == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scenario", ["two_changes", "merged_gate"])
 def test_two_crashes_in_a_row_are_recovered_from(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)

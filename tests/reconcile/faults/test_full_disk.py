@@ -55,6 +55,7 @@ def disk(tmp_path: Path) -> Iterator[Disk]:
         subprocess.run(["umount", "--lazy", place], check=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("free", [0, 20_000, 60_000, 150_000])
 def test_a_full_disk_is_handled_and_the_first_pass_with_space_succeeds(disk: Disk, free: int) -> None:
     disk.team.commit({"chat.yaml": serving()})

@@ -9,11 +9,12 @@ import pytest
 from gitops_rollout.api.settings.settings import Credentials, OutputSettings, Secret, SourceSettings
 from gitops_rollout.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
 from tests import gitrepo
-from tests.drawn import slow_except
 from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import REJECT_MAIN_HOOK, World, image, partition
 from tests.servers.git_http import Fault, GitServer, serve
+
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
@@ -62,8 +63,7 @@ def test_a_wrong_password_is_reported_without_leaking_and_changes_nothing(
 
 
 @pytest.mark.parametrize("pushes_only", [False, True])
-@pytest.mark.parametrize("fault", slow_except(["CUT", "UNAVAILABLE", "NOT_FOUND"], "CUT"))
-@pytest.mark.sampled(3)
+@pytest.mark.parametrize("fault", ["CUT", "UNAVAILABLE", "NOT_FOUND"])
 def test_a_pass_fails_during_an_outage_and_recovers_after_it(
     world: World, git_server: GitServer, fault: str, pushes_only: bool
 ) -> None:

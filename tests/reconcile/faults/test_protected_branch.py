@@ -15,6 +15,8 @@ from tests.reconcile.support.scenarios import SCENARIOS, merged_gate, parametriz
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import REJECT_MAIN_HOOK, World, image, partition
 
+pytestmark = pytest.mark.slow
+
 REJECT_GATES_HOOK = 'case "$1" in refs/heads/gitops-rollout/*) echo "no such names here" >&2; exit 1;; esac'
 
 
@@ -32,7 +34,6 @@ def allow_pushes(world: World) -> None:
 
 
 @parametrize_scenarios("two_changes", "merged_gate", "requests_leave")
-@pytest.mark.sampled(3)
 def test_a_protected_branch_opens_no_gate_and_heals_by_itself(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

@@ -12,9 +12,10 @@ from tests.reconcile.support.scenarios import SCENARIOS, parametrize_scenarios, 
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image
 
+pytestmark = pytest.mark.slow
+
 
 @parametrize_scenarios("first_publication", "merged_gate", "removal")
-@pytest.mark.sampled(3)
 def test_a_second_writer_at_any_moment_changes_nothing(world: World, scenario: str) -> None:
     SCENARIOS[scenario](world)
     world.keep()

@@ -13,6 +13,8 @@ from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.scenarios import two_changes
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[3]
 ONE_PASS = """
 from pathlib import Path
@@ -30,7 +32,6 @@ KILL_POINTS = {
 
 
 @pytest.mark.parametrize("moment", KILL_POINTS)
-@pytest.mark.sampled(2)
 def test_a_process_that_is_killed_is_finished_by_the_next(world: World, moment: str) -> None:
     two_changes(world)
     world.keep()

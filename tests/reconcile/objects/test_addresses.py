@@ -20,6 +20,8 @@ from tests.reconcile.support.services import (
 from tests.reconcile.support.world import codes
 from tests.takeover.team import files, manifest, merge_all
 
+pytestmark = pytest.mark.slow
+
 HELD = "LAST_PODS_SELECTED"
 SERVICE_ROUTE = rollout("dgd", "Service/chat-frontend")
 WEIGHTED = rollout("dgd", None, gateway={"parentRefs": [{"name": "edge"}], "backend": "Service"})

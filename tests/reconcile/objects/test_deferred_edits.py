@@ -21,6 +21,8 @@ from tests.reconcile.support.services import (
 )
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 APP = {"app": "chat"}
 ROUTED = rollout(SERVING, "Service/chat")
 UNROUTED = rollout(SERVING, None)

@@ -17,6 +17,8 @@ from tests.reconcile.support.services import (
 from tests.reconcile.support.specs import config
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 BY_NAME = {"modelserving.volcano.sh/name": "chat"}
 PATH = "rollouts/serving/_others/service-chat.yaml"
 

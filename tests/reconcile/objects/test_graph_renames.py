@@ -1,11 +1,15 @@
 """A rollout that renames a graph or its frontend warns about objects that still refer to the old name."""
 
+import pytest
+
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.documents.emit import emit
 from tests import gitrepo
 from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
 from tests.reconcile.support.world import World
 from tests.rollout.support.router_only import NEW, NEWER, OLD, OTHERS, graph
+
+pytestmark = pytest.mark.slow
 
 
 def object_referring_to(name: str) -> str:

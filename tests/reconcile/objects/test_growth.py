@@ -9,6 +9,8 @@ from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.selectors import commit, files, gate_text, merge_gates, workload
 from tests.reconcile.support.world import codes
 
+pytestmark = pytest.mark.slow
+
 REMEDY = "kubectl delete controllerrevisions -n serving -l modelserving.volcano.sh/name=chat"
 
 
@@ -32,7 +34,6 @@ def test_stale_record_holds_the_rollout_until_it_is_deleted(tmp_path):
     assert len(world.gates()) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("version", "warns"), [(Kthena.MAIN, True), (Kthena.V1_0, False)])
 def test_without_a_cluster_the_gate_and_the_abort_name_the_remedy(world, version, warns):
     world.configure(kthena=version)
@@ -44,7 +45,6 @@ def test_without_a_cluster_the_gate_and_the_abort_name_the_remedy(world, version
     assert ("NO_NEW_GROUPS" in codes(world.poll(Command.ABORT))) == warns
 
 
-@pytest.mark.slow
 def test_role_scaling_waits_for_the_end_of_the_rollout(world):
     commit(world, files(workload("engine:1")))
     commit(world, {"chat.yaml": workload("engine:2")})

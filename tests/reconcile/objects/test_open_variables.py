@@ -36,6 +36,7 @@ def sync_with(team, path, **spec):
     team.blocked["Kustomization"] = [yaml.safe_load(flux("by-hand", path, **spec))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "lacking", "fixed"),
     [

@@ -6,6 +6,8 @@ from gitops_rollout.api.settings.settings import PassthroughMode, SourceSettings
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 FOLDER = "rollouts/serving/_others"
 NOTES = f"{FOLDER}/configmap-notes.yaml"
 

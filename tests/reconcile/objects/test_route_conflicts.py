@@ -17,6 +17,8 @@ from tests.reconcile.support.routes import (
 from tests.reconcile.support.specs import routed, serving
 from tests.reconcile.support.world import World
 
+pytestmark = pytest.mark.slow
+
 
 def problem_codes(report: Report) -> set[str]:
     return {problem.code for workload in report.workloads for problem in workload.problems}

@@ -25,6 +25,8 @@ from tests.reconcile.support.routes import (
 from tests.reconcile.support.specs import config, routed, serving
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 PLACES = pytest.mark.parametrize("where", ["source", "others", "traffic"])
 
 

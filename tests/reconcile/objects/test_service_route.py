@@ -17,6 +17,8 @@ from tests.reconcile.support.services import (
     service,
 )
 
+pytestmark = pytest.mark.slow
+
 NAME_LABEL = "modelserving.volcano.sh/name"
 ADDRESS = "chat-frontend"
 
@@ -106,7 +108,6 @@ def test_one_frontend_gets_traffic_only_with_half_of_the_workers(world):
     ]
 
 
-@pytest.mark.slow
 def test_adopted_frontends_that_look_like_a_neighbours_are_never_selected_with_them(world):
     world.commit({"specs/other.yaml": graph("engine:other", "other")})
     start_graph(world)
@@ -121,7 +122,6 @@ def test_adopted_frontends_that_look_like_a_neighbours_are_never_selected_with_t
     assert not any("other" in pods for pods in second)
 
 
-@pytest.mark.slow
 def test_a_neighbour_that_arrives_in_mid_rollout_gets_no_request(world):
     start_graph(world)
     world.commit({"specs/chat.yaml": graph("engine:2")})
@@ -134,7 +134,6 @@ def test_a_neighbour_that_arrives_in_mid_rollout_gets_no_request(world):
     assert merge_until(world, "complete", ADDRESS)[-1] == ("complete", {"2": 1})
 
 
-@pytest.mark.slow
 def test_rounds_do_not_start_if_the_service_cannot_select_both_revisions(world):
     world.commit({"specs/other.yaml": graph("engine:other", "other")})
     start_graph(world, policy={"capacity": {"maxSurge": 0, "maxUnavailable": 1}}, frontends=4, workers=4)
@@ -152,7 +151,6 @@ def test_rounds_do_not_start_if_the_service_cannot_select_both_revisions(world):
     assert all(len(pods) == 1 and sum(pods.values()) >= 2 for _, pods in journey)
 
 
-@pytest.mark.slow
 def test_the_address_outlives_the_route(world):
     start_graph(world)
     world.commit({"specs/chat.yaml": graph("engine:2")})

@@ -125,6 +125,7 @@ def test_diff_warns_whether_or_not_a_policy_follows_a_changed_label(tmp_path, se
     assert list(warnings_of("diff", old, new)) == [expected]
 
 
+@pytest.mark.slow
 def test_unlabelled_pods_roll_out_with_a_copy_of_the_policy_and_every_gate_names_the_budget(world):
     budget = emit(manifest("PodDisruptionBudget", selector=BY_NAME))
     commit(world, {**files(workload("engine:1", "{}"), allow(BY_NAME)), "budget.yaml": budget})

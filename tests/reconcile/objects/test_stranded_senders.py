@@ -28,6 +28,8 @@ from tests.reconcile.support.selectors import (
 from tests.reconcile.support.world import codes
 from tests.rollout.support.router_only import NEW, OLD, OTHERS, graph
 
+pytestmark = pytest.mark.slow
+
 
 def sender(kind, labels, **metadata):
     api_version, spec = {
@@ -56,7 +58,6 @@ def test_model_server_that_selects_the_name_holds_until_it_is_edited(world):
     assert sizes(world) == {"engine:2": 2}
 
 
-@pytest.mark.slow
 def test_selector_that_arrives_later_closes_the_gate_and_abort_still_works(world):
     offer(world)
     commit(world, {"llm.yaml": emit(sender("Service", {NAME: "chat"}))})
@@ -76,7 +77,6 @@ def test_selector_that_arrives_later_closes_the_gate_and_abort_still_works(world
     assert sizes(world) == {"engine:1": 2}
 
 
-@pytest.mark.slow
 def test_changed_pod_labels_hold_an_in_place_rollout_unless_other_pods_remain(world):
     report = offer(world, sender("InferencePool", {"app": "chat"}), IN_PLACE, "{app: assistant}")
     assert (world.gates(), HELD in codes(report)) == ([], True)
@@ -84,7 +84,6 @@ def test_changed_pod_labels_hold_an_in_place_rollout_unless_other_pods_remain(wo
     assert len(world.gates("chat")) == 1
 
 
-@pytest.mark.slow
 def test_rollback_starts_its_pods_but_does_not_remove_the_selected_ones(world):
     offer(world)
     merge_gates(world)
@@ -97,7 +96,6 @@ def test_rollback_starts_its_pods_but_does_not_remove_the_selected_ones(world):
     assert (sizes(world), world.gates()) == ({"engine:1": 2, "engine:2": 2}, [])
 
 
-@pytest.mark.slow
 def test_immediate_rollback_in_place_is_refused_with_the_selector(world):
     offer(world, spec=IN_PLACE, labels="{app: assistant}")
     merge_gates(world)
@@ -106,7 +104,6 @@ def test_immediate_rollback_in_place_is_refused_with_the_selector(world):
         world.poll(Command(CommandKind.ROLLBACK, immediate=True))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("proof", ["Manual", "Cluster"])
 def test_selector_that_exists_only_in_the_cluster_holds(tmp_path, proof):
     world = ObservedWorld(tmp_path)
@@ -130,7 +127,6 @@ def test_selector_that_exists_only_in_the_cluster_holds(tmp_path, proof):
     assert len(world.gates()) == 1
 
 
-@pytest.mark.slow
 def test_kind_that_may_not_be_listed_is_named_in_the_gate(tmp_path):
     world = ObservedWorld(tmp_path)
     listed = world.cluster.listed
@@ -145,7 +141,6 @@ def test_kind_that_may_not_be_listed_is_named_in_the_gate(tmp_path):
     assert "may not list ModelServer in serving" in gate_text(world)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("component", "new", "is_held"),
     [("Frontend", (NEW,), True), ("Decode", (NEW,), False), ("Decode", (NEW, OTHERS), True)],
@@ -200,7 +195,6 @@ def test_diff_compares_selectors_with_changed_pod_labels(tmp_path, before, after
     assert reported_codes("diff", old, new) == expected
 
 
-@pytest.mark.slow
 def test_selector_of_a_revision_hash_or_of_a_renamed_prefill_label_holds(world):
     server = sender("ModelServer", {"app": "chat"})
     server["spec"]["workloadSelector"]["pdGroup"] = {"decodeLabels": {"side": "decode"}}
@@ -220,7 +214,6 @@ def test_selector_that_takes_no_requests_only_warns_and_only_of_the_name(world, 
     assert ("GRAPH_RENAMED" in codes(report), len(world.gates())) == (warns, 1)
 
 
-@pytest.mark.slow
 def test_route_to_a_service_of_the_old_graph_holds(world):
     route = {
         "apiVersion": "networking.k8s.io/v1",
@@ -234,7 +227,6 @@ def test_route_to_a_service_of_the_old_graph_holds(world):
     assert "Ingress public, which sends requests to Service chat-decode" in report.closed
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("spec", [IN_PLACE, PARALLEL])
 def test_abort_warns_of_a_selector_that_reaches_only_the_candidate(world, spec):
     offer(world, spec=spec, labels="{app: chat, v: b}")
@@ -246,7 +238,6 @@ def test_abort_warns_of_a_selector_that_reaches_only_the_candidate(world, spec):
     assert sizes(world) == {"engine:1": 2}
 
 
-@pytest.mark.slow
 def test_live_pods_show_which_revision_a_selected_hash_means(tmp_path):
     world, label = ObservedWorld(tmp_path), "modelserving.volcano.sh/revision"
 
@@ -268,7 +259,6 @@ def test_live_pods_show_which_revision_a_selected_hash_means(tmp_path):
     assert not is_held_by({"app": "chat", label: candidate})
 
 
-@pytest.mark.slow
 def test_withheld_shutdown_is_offered_again_after_the_fix(world):
     offer(world)
     merge_gates(world, 2)
@@ -279,7 +269,6 @@ def test_withheld_shutdown_is_offered_again_after_the_fix(world):
     assert sizes(world) == {"engine:2": 2}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("image", "is_held"), [("engine:2", True), ("engine:1", False)])
 def test_selector_of_the_worker_hash_holds_if_workers_change(world, image, is_held):
     def manifest(router, worker):

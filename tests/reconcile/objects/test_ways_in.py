@@ -27,6 +27,8 @@ from tests.takeover.team import (
     service,
 )
 
+pytestmark = pytest.mark.slow
+
 HELD = "LAST_PODS_SELECTED"
 BYPASSED = "ROUTE_BYPASSED"
 GATEWAY = {"parentRefs": [{"name": "edge"}], "backend": "Service"}

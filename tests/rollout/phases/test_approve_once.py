@@ -15,6 +15,8 @@ from tests.rollout.support.observed import mid_rollout
 from tests.rollout.support.routed import step
 from tests.rollout.support.waiting import freeze, is_promoted, wait
 
+pytestmark = pytest.mark.slow
+
 STEPS = step(1, weight=10, name="canary"), step("50%", weight=50, name="half"), step("100%", name="all")
 
 

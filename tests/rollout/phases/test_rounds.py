@@ -18,6 +18,8 @@ from tests.rollout.support.gpu_pool import STEPS, Pool, gpu_graph
 from tests.rollout.support.routed import step
 from tests.rollout.support.stage import NOON
 
+pytestmark = pytest.mark.slow
+
 NO_SURGE = Capacity(Amount(0), Amount(1))
 DOWNTIME = Capacity(Amount(0), Amount(1), accepts_downtime=True)
 ALL = (step("100%", name="all"),)
@@ -60,7 +62,6 @@ def test_hold_does_not_prolong_a_downtime(hold):
 
 @pytest.mark.parametrize("hold", HOLDS)
 @pytest.mark.parametrize(("loading", "held"), [((3, 1, 0), (3, 1, 25)), ((1, 3, 66), (1, 3, 75))])
-@pytest.mark.sampled(8)
 def test_hold_lets_the_round_finish_and_stops_the_next(hold, loading, held):
     pool, chat = reach(loading)
     chat.desired = HOLDS[hold]

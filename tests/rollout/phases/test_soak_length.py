@@ -58,6 +58,7 @@ def minutes_until_gate(stage):
     return next(minute for minute in range(1, 20) if stage.run(minutes=1, times=1).gate is not None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "minutes"),
     [({}, 2), ({"has_auto_soak": False}, 10), ({"checks": (CHECKS[0], QUERY)}, 10), ({"checks": ()}, 10)],
@@ -66,6 +67,7 @@ def test_only_clear_presets_end_only_an_auto_soak(changes, minutes):
     assert minutes_until_gate(soaking(**changes)) == minutes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("doubt", [{"errors": PASSING}, {"restarts": (Restarts("pod", "main", 1),)}])
 def test_one_doubt_keeps_the_whole_soak(doubt):
     stage = soaking()
@@ -109,16 +111,19 @@ def list_soaks(pool, chat):
     return [*soaks]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("capacity", "free"), [(NO_SURGE, 0), (Capacity(Amount(1)), 1)])
 def test_each_step_soaks_once_with_all_its_replicas_and_traffic(capacity, free):
     steps = (STEPS[0], step("75%", weight=75, name="most"), STEPS[2])
     assert list_soaks(*start_rounds(capacity, free, steps)) == [(1, 10), (3, 75), (4, 100)]
 
 
+@pytest.mark.slow
 def test_the_only_step_also_soaks_before_stable_is_gone():
     assert list_soaks(*start_rounds(steps=STEPS[2:])) == [(3, 75), (4, 100)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [Answer.NO, Answer.UNKNOWN])
 def test_check_that_fails_or_cannot_measure_holds_the_next_round(answer):
     pool, chat = start_rounds()
@@ -128,6 +133,7 @@ def test_check_that_fails_or_cannot_measure_holds_the_next_round(answer):
     assert chat.split == (2, 2, 50)
 
 
+@pytest.mark.slow
 def test_failure_during_a_load_is_not_forgotten_when_the_round_restarts_the_checks():
     pool, chat = start_rounds()
     pool.run(3, lambda: chat.split[1] == 2)
@@ -136,6 +142,7 @@ def test_failure_during_a_load_is_not_forgotten_when_the_round_restarts_the_chec
     assert (2, 50) in list_soaks(pool, chat)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("steps", [STEPS, STEPS[2:]])
 def test_retire_delay_restarts_no_check_and_waits_for_none(steps):
     pool, chat = start_rounds(steps=steps)

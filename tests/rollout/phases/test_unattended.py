@@ -18,6 +18,8 @@ from tests.rollout.support.graphs import SIZES, graph, policy
 from tests.rollout.support.observed import NEW, OLD
 from tests.rollout.support.routed import step
 
+pytestmark = pytest.mark.slow
+
 THIRD = "engine:3.0.0"
 STEPS = step("50%", weight=50, name="half"), step("100%", name="all")
 DEADLINE = policy(*STEPS, cleanup=Cleanup.DEADLINE)

@@ -229,6 +229,7 @@ def parallel_stage(policy: Policy) -> HeldStage:
     return HeldStage(groups("engine:a"), parallel).finish().source(groups("engine:b"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", [steps("100%"), routed_policy(step("100%"))], ids=["unrouted", "routed"])
 @pytest.mark.parametrize("undo", ["abort", "rollback"])
 def test_parallel_returns_to_the_old_revision_without_waiting(policy: Policy, undo: str) -> None:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from copy import deepcopy
 from functools import cache
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -14,6 +15,8 @@ from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.managed_routers import ManagedStage, attached
 from tests.rollout.support.observed import NEW, OLD
 from tests.rollout.support.router_invariants import assert_router_invariants
+
+pytestmark = pytest.mark.slow
 
 NEXT = "engine:3.0.0"
 

@@ -18,6 +18,8 @@ from tests.rollout.support.observed import NEW, OLD
 from tests.rollout.support.router_invariants import assert_router_invariants
 from tests.rollout.support.stage import HOME
 
+pytestmark = pytest.mark.slow
+
 NEXT = "engine:3.0.0"
 POINTS = 15
 

@@ -31,6 +31,8 @@ from tests.rollout.support.router_invariants import assert_router_invariants
 from tests.rollout.support.stage import FILE
 from tests.rollout.support.traffic_simulation import parse_yaml
 
+pytestmark = pytest.mark.slow
+
 AGGREGATED = {"Frontend": 2, "Decode": 4}
 
 

@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import ClassVar
 
+import pytest
+
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, sequence
 from gitops_rollout.api.policy.policy import Policy, Proof
@@ -109,6 +111,7 @@ def assert_order(stage: SingleObjectStage) -> None:
         assert weight == 100 or at(state, "stable") in named
 
 
+@pytest.mark.slow
 def test_full_rollout_keeps_the_order_of_changes() -> None:
     stage = mid_rollout("canary", "half", "all")
     assert (stage.image, stage.bound) == ("engine:b", ("engine:b", []))

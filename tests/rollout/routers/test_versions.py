@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.api.policy.router_settings import ISOLATION
@@ -45,6 +47,7 @@ def routers_in_sync(stage: ManagedStage) -> bool:
     return all(router.body == stage.body for router in stage.routers.values())
 
 
+@pytest.mark.slow
 def test_rewound_branch_gets_a_version_above_the_routers() -> None:
     stage = rewound(mid_rollout("canary", "half"), to=1)
     stage.run(times=1)

@@ -2,6 +2,7 @@
 
 from itertools import pairwise
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -11,6 +12,8 @@ from gitops_rollout.traffic.gateway_api.schema.inferencepool import pool_problem
 from tests.drawn import drawn
 from tests.rollout.support.ordinal_simulation import Move
 from tests.rollout.support.traffic_simulation import MARKED, PLAIN, POLICIES, Moment, TrafficSimulation
+
+pytestmark = pytest.mark.slow
 
 MOVES: list[Move] = [
     *[("merge", None)] * 9,

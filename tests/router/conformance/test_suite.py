@@ -23,7 +23,7 @@ from tests.project.checkout import ROOT
 from tests.router.conformance import broken_routers
 from tests.router.conftest import StartRouter
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
 BROKEN: Sequence[tuple[Clause, dict[str, Any]]] = (
     (Clause.AUTHENTICATED, {"door": broken_routers.no_authentication}),

@@ -21,7 +21,7 @@ from tests.router.engines import bind_router, register_worker, running_engine
 from tests.router.harness import ROUTER_REVISION, TOKEN
 from tests.servers.ports import reserve_port
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 
 
 class Process:

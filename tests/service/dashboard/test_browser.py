@@ -81,7 +81,6 @@ def test_the_keyboard_alone_finds_a_rollout_and_opens_it(browser: Page, page: Da
 
 
 @pytest.mark.parametrize("focused", [".tile", "main a", "select", "button"])
-@pytest.mark.sampled(2)
 def test_live_update_keeps_the_keyboard_focus(browser: Page, page: DashboardServer, focused: str) -> None:
     browser.goto(page.url + (PATHS[0] if focused in (".tile", "main a") else PATHS[1]))
     browser.locator(focused).last.focus()
@@ -111,7 +110,6 @@ def test_every_control_has_an_accessible_name(browser: Page, page: DashboardServ
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("path", PATHS)
-@pytest.mark.sampled(3)
 def test_all_text_can_be_read_on_a_phone(
     browser: Page, page: DashboardServer, path: str, scheme: Any
 ) -> None:

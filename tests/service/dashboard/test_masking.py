@@ -48,6 +48,7 @@ def assert_masked(text):
     assert all(shown in text for shown in ("HF_TOKEN", "***(before)", "***(after)", "tokens 2024", "model2"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["text", "markdown", "json"])
 def test_diff_masks_credentials(team, form):
     assert_masked(run("diff", team.folder / "old.yaml", team.folder / "new.yaml", "-o", form).out)

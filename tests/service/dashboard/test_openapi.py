@@ -14,6 +14,8 @@ from tests.drawn import drawn
 from tests.reconcile.support.specs import policy, serving
 from tests.service.dashboard_server import DashboardServer, serve_dashboard
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def page(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DashboardServer]:

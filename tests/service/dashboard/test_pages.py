@@ -21,6 +21,7 @@ from tests.service.dashboard_server import DashboardServer, serve_dashboard
 CHAT = "default/serving/ms/chat"
 
 
+@pytest.mark.slow
 def test_rollouts_that_need_action_are_listed_before_stable_ones(page: DashboardServer) -> None:
     home = page("/")
     assert (home.status, re.findall(r'class="row ([\w-]+)"', home.text)) == (

@@ -15,6 +15,8 @@ from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 from tests.service.in_process import ANY_PORT, run_service
 
+pytestmark = pytest.mark.slow
+
 PROTECTED = (
     "/",
     "/rollouts/test/serving/ms/chat",

@@ -41,6 +41,7 @@ CHAT = WorkloadMetrics(
 )
 
 
+@pytest.mark.slow
 def test_the_alert_rules_pass_their_promtool_tests(tmp_path: Path) -> None:
     (rule,) = yaml.safe_load_all((FOLDER / "alerts.yaml").read_text(encoding="utf-8"))
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(rule["spec"]), encoding="utf-8")

@@ -76,6 +76,7 @@ def scrapes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scrape]:
         return {**by_moment, "aborted": scrape()}
 
 
+@pytest.mark.slow
 def test_metrics_show_the_current_rollout_state(scrapes: dict[str, Scrape]) -> None:
     on = scrapes["on"]
     assert on("rollout_state", **CHAT, state="WaitingForGate") == 1

@@ -127,6 +127,7 @@ def test_a_failure_during_a_silent_state_is_sent_once(tmp_path: Path) -> None:
     assert len(recorder.ids) == 1
 
 
+@pytest.mark.slow
 def test_chat_message_names_the_pipeline_the_change_and_the_commands(page) -> None:
     row = replace(page.board.row("default/serving/ms/chat"), link="https://git.example.test/pulls/7")
     text = json.loads(encode_message(NotificationFormat.SLACK, RolloutNotification("1", row), NOW))["text"]

@@ -15,6 +15,8 @@ from tests.rollout.support.graphs import ALL_GATES
 from tests.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
 from tests.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, SIZES, alpha, beta, graph_source
 
+pytestmark = pytest.mark.slow
+
 GATES = {"whole": ["all", "complete"], "new-graph": ["attach", *ALL_GATES]}
 PLANNER = b"""\
   components:
@@ -27,7 +29,6 @@ PLANNER = b"""\
 
 @pytest.mark.parametrize("write", [beta, alpha])
 @pytest.mark.parametrize("policy", GATES)
-@pytest.mark.sampled(2)
 def test_graph_rollout_completes(policy: str, write: Callable[..., bytes]) -> None:
     run = run_simulation(graph_source(policy, write), Faults())
     assert run.violations == ()

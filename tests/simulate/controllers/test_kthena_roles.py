@@ -19,6 +19,8 @@ from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, Simulated
 from tests.drawn import drawn
 from tests.simulate.support.role_runs import PAIR, ROLE_SCENARIOS, run, workload
 
+pytestmark = pytest.mark.slow
+
 LIBRARY = ManifestCache()
 FAULTS = {
     "consumers": "lag,skip,reorder,partial,retry-old",
@@ -161,7 +163,6 @@ def test_partition_left_by_a_third_revision_ends_with_the_rollout() -> None:
 @pytest.mark.parametrize("group", FAULTS)
 @given(name=st.sampled_from([*ROLE_SCENARIOS]), seed=st.integers(0, 2**32))
 @drawn(3)
-@pytest.mark.sampled(2)
 def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str, seed: int) -> None:
     assert run(name, FAULTS[group], seed).world.violations == []
 

@@ -15,6 +15,8 @@ from gitops_rollout.simulate.invariants.catalog import BOUNDED_COMMITS, BOUNDED_
 from tests.project.checkout import ROOT
 from tests.simulate.support.sweep import run_with_faults, sweep_source
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def single_clock(monkeypatch):
@@ -51,9 +53,9 @@ def simulate_canary(folder, terms="soak: 30m"):
     "terms",
     [
         "soak: 30m",
-        pytest.param("soak: 72h", marks=pytest.mark.slow),
-        pytest.param("timeouts: {drain: 5h}", marks=pytest.mark.slow),
-        pytest.param("timeouts: {drain: 1s}", marks=pytest.mark.slow),
+        "soak: 72h",
+        "timeouts: {drain: 5h}",
+        "timeouts: {drain: 1s}",
     ],
 )
 def test_waits_that_the_policy_asks_for_are_within_bounds(tmp_path, terms):

@@ -19,6 +19,8 @@ from tests.simulate.support.mistake_sweep import moments, with_traffic
 from tests.simulate.support.runs import ALL_SCENARIO_NAMES, SCENARIOS, run_findings
 from tests.simulate.support.state_explorer import fork
 
+pytestmark = pytest.mark.slow
+
 SERVING = (
     "requests-find-pods",
     "replicas-cover-traffic-share",
@@ -42,7 +44,6 @@ FULL_CLUSTERS = {"no-surge": (NO_SURGE, 3), "downtime": (DOWNTIME, 1)}
     "scenario",
     ["init", "init-once", *FULL_CLUSTERS, *(ALL_SCENARIO_NAMES if LONG else ("routed-main", "in-place"))],
 )
-@pytest.mark.sampled(1)
 def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
     coverage = Coverage()
     # These two have many gates before their first candidate, and a run may end without any.

@@ -18,6 +18,8 @@ from tests.simulate.support.mistake_sweep import finish, moments
 from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
 from tests.simulate.support.state_explorer import fork
 
+pytestmark = pytest.mark.slow
+
 REGRESSION_FAULTS = ",".join(
     words
     for group, words in FAULT_GROUPS.items()
@@ -36,7 +38,6 @@ def test_every_fault_is_in_a_group() -> None:
 @pytest.mark.parametrize("group", FAULT_GROUPS)
 @given(policy=st.sampled_from(ALL_SCENARIO_NAMES), seed=SEEDS)
 @drawn(6, phases=[Phase.generate])
-@pytest.mark.sampled(4)
 def test_no_fault_of_one_group_breaks_an_invariant(group: str, policy: str, seed: int) -> None:
     # test_no_router_idles_while_the_traffic_sync_is_stalled has this case as an expected failure.
     assume((group, policy, seed) != ("stalls", "in-place-routers", 0))
@@ -118,11 +119,9 @@ def test_a_few_random_steps_find_nothing(policy: str, record_property: Record) -
     record_property("explored", f"{steps} steps from seed {SEED} on in {time.monotonic() - began:.0f} s")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("part", range(2 if LONG else 1))
 @pytest.mark.parametrize("faults", ["all", "some"])
 @pytest.mark.parametrize("policy", ALL_SCENARIO_NAMES)
-@pytest.mark.sampled(4)
 def test_many_random_steps_find_nothing(policy: str, faults: str, part: int, record_property: Record) -> None:
     steps_per_part = 100_000 if LONG else 20_000
     began = time.monotonic()
@@ -174,7 +173,6 @@ def test_an_abort_under_an_unknown_history_leaves_no_orphan() -> None:
     assert run_findings("new-graph", REGRESSION_FAULTS, 7) == []
 
 
-@pytest.mark.slow
 def test_rollback_may_end_while_stable_scales_up_from_zero() -> None:
     assert run_findings("in-place-routers", "crash-loop,broken-stable,orders,changes,scaling", 784) == []
 
@@ -196,7 +194,6 @@ def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal()
     assert world.snapshot.count(world.snapshot.state.stable).existing >= 3
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not LONG, reason="set GITOPS_ROLLOUT_LONG=1")
 def test_a_run_ends_although_windows_keep_waking_a_stalled_rollout():
     """A force-push has left a protected route in the cluster, which only a person can delete."""

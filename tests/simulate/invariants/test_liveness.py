@@ -10,9 +10,11 @@ from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
-from tests.drawn import drawn, slow_except
+from tests.drawn import drawn
 from tests.simulate.support.graph_runs import ADOPTED
 from tests.simulate.support.runs import BASE_SCENARIO_NAMES, SCENARIOS, simulate_until_traffic
+
+pytestmark = pytest.mark.slow
 
 ROUTED = ("routed", "observed", "new-graph", "new-graph-observed")
 DEADLINE = timedelta(minutes=10)  # the default rollback deadline
@@ -39,10 +41,9 @@ def test_rollback_moves_traffic_in_time_despite_unknown_facts(
     assert (world.now - began <= DEADLINE + LIVE, world.violations) == (True, [])
 
 
-@pytest.mark.parametrize("policy", slow_except(BASE_SCENARIO_NAMES, "plain", "routed", "observed"))
+@pytest.mark.parametrize("policy", BASE_SCENARIO_NAMES)
 @given(changes=st.lists(st.tuples(st.sampled_from((BEFORE, AFTER, THIRD)), st.integers(1, 40)), max_size=4))
 @drawn(3, derandomize=True)
-@pytest.mark.sampled(2)
 def test_without_faults_every_rollout_ends_in_stable(policy: str, changes: list[tuple[str, int]]) -> None:
     simulation = prepare_simulation(SCENARIOS[policy], Faults())
     first = [(BEFORE, -1)] if policy in ADOPTED else []

@@ -23,6 +23,8 @@ from tests.simulate.support.runs import first_findings
 from tests.simulate.support.unattended_mutations import UNATTENDED_MUTATIONS
 from tests.simulate.support.version_mutations import VERSION_MUTATIONS
 
+pytestmark = pytest.mark.slow
+
 
 def _gate_off_by_one(real: Any) -> Any:
     def of_step(history: Any, state: Any, step: Any, partition: Any, land: Any) -> Any:
@@ -242,12 +244,10 @@ def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> Non
 
 
 @pytest.mark.parametrize("mutation", ALL_MUTATIONS.values(), ids=list(ALL_MUTATIONS))
-@pytest.mark.sampled(20)
 def test_mutation_is_caught_by_its_invariant(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
     assert mutation.expected <= invariants_catching(mutation, monkeypatch)
 
 
-@pytest.mark.slow
 def test_ordinary_faults_do_not_hide_traffic_to_unready_pods(monkeypatch):
     bug = ALL_MUTATIONS["requests follow before routers answer"]
     monkeypatch.setattr(bug.where, bug.name, bug.change(getattr(bug.where, bug.name)))

@@ -18,6 +18,8 @@ from tests.simulate.support.graph_runs import QUICK, WHOLE, graph_source
 from tests.simulate.support.runs import serving_source
 from tests.simulate.support.state_explorer import Exploration, Move, explore, moves
 
+pytestmark = pytest.mark.slow
+
 SIZES = {"Frontend": 1, "Prefill": 2, "Decode": 3}
 BACK, THREE = (BEFORE, AFTER), (BEFORE, AFTER, THIRD)
 SAMPLE = 800
@@ -90,10 +92,8 @@ TINY = (
 )
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("name", SMALL if LONG else TINY)
-@pytest.mark.sampled(1)
 def test_every_state_of_a_small_world(name: str, explored: Search) -> None:
     result = explored(SMALL[name], 60_000)
     assert (result.findings, result.whole) == ([], True)
@@ -114,15 +114,11 @@ LARGE = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("world", LARGE.values(), ids=list(LARGE))
-@pytest.mark.sampled(1)
 def test_first_states_with_blind_merges_break_no_invariant(world: SmallScenario, explored: Search) -> None:
     assert explored(world, 2_000 if LONG else SAMPLE, spread=not LONG).findings == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in SMALL if name not in TINY])
-@pytest.mark.sampled(1)
 def test_a_sample_of_states_breaks_no_invariant(name: str, explored: Search) -> None:
     assert explored(SMALL[name], SAMPLE, spread=True).findings == []

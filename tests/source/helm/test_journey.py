@@ -10,6 +10,8 @@ from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.source.helm.charts import BUMP, RELEASE, SERVING, SETTINGS, labelled_chart, release
 
+pytestmark = pytest.mark.slow
+
 SPECS = ROOT / "examples/11-helm-chart/specs"
 
 
@@ -40,7 +42,6 @@ def test_a_bump_opens_no_gate_a_broken_chart_deletes_nothing_and_a_new_tag_rolls
     assert ("vllm:0.10.2" in spec, "helm.sh/chart: llm-0.2.0" in spec) == (True, True)
 
 
-@pytest.mark.slow
 def test_doctor_reports_a_missing_helm_and_the_next_pass_notices_a_new_one(tmp_path, monkeypatch):
     program("helm")
     team = create_team(tmp_path)

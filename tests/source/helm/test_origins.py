@@ -87,6 +87,7 @@ def test_post_renderers_and_common_metadata_reach_the_objects(repo):
     assert settings["metadata"] == {"name": "settings", "namespace": "serving", "labels": {"team": "ai"}}
 
 
+@pytest.mark.slow
 def test_application_merges_its_values_in_the_order_of_argocd(repo):
     parameters = [
         {"name": "d", "value": "1,$ARGOCD_APP_NAME"},
@@ -182,6 +183,7 @@ def test_secret_variable_passes_through_the_chart_and_other_dollar_signs_are_pro
     assert found["final"]["metadata"]["annotations"] == {"kustomize.toolkit.fluxcd.io/substitute": "disabled"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "template",
     [
@@ -197,6 +199,7 @@ def test_secret_variable_that_flux_cannot_fill_in_later_is_refused(repo, templat
     assert "commit" not in problem.message.lower()
 
 
+@pytest.mark.slow
 def test_order_of_a_charts_objects_does_not_matter(repo):
     labelled = config_map("name: {{ . }}", "{{ . }}", "  labels: {chart: '{{ $.Chart.Version }}'}\n")
     template = '{{ range keys (dict "a" 1 "b" 2 "c" 3) }}\n---\n' + labelled + "{{ end }}"

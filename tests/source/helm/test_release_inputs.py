@@ -4,6 +4,8 @@ import pytest
 
 from tests.source.helm.charts import RELEASE, chart, config_map, objects, release, render
 
+pytestmark = pytest.mark.slow
+
 API = "monitoring.coreos.com/v1"
 HAS = ".Capabilities.APIVersions.Has"
 

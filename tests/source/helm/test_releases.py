@@ -22,6 +22,8 @@ from tests.source.helm.charts import (
 )
 from tests.source.source_repo import codes, key, kustomize_runner, policy, warning_codes
 
+pytestmark = pytest.mark.slow
+
 SUBCHART = config_map("greeting: {{ .Values.greeting }}", "{{ .Chart.Name }}")
 
 
@@ -290,7 +292,6 @@ def test_a_release_with_a_wrong_identity_gets_one_error(repo, right, wrong, code
     assert (codes(source), source.partly_unreadable) == ([(RELEASE, code)], True)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="memory is limited only on Linux")
 def test_a_chart_that_needs_too_much_memory_is_refused_and_not_rendered_again(repo, rendered_names):
     greedy = chart(settings='{{ repeat 2000000000 "x" }}')

@@ -5,6 +5,8 @@ import pytest
 from tests.source.helm.charts import RELEASE, SERVING, chart, config_map, objects, pack, release, render
 from tests.source.source_repo import codes, key, warning_codes
 
+pytestmark = pytest.mark.slow
+
 
 def hook(events):
     name = "hook-{{ randAlpha 5 | lower }}"

@@ -44,6 +44,7 @@ def revision_form(source):
     return source.kinds["ModelServing"].canonical(source.specs[key("chat")].text)
 
 
+@pytest.mark.slow
 def test_a_bump_changes_no_pod_and_no_selector_but_new_settings_do(repo, helm):
     files = labelled_chart(
         serving=LABELLED_SERVING, settings=SETTINGS, picker=DEPLOYMENT, service=service(ALL_LABELS)
@@ -61,6 +62,7 @@ def test_a_bump_changes_no_pod_and_no_selector_but_new_settings_do(repo, helm):
     assert revision_form(resized) != revision_form(after)
 
 
+@pytest.mark.slow
 def test_pinned_versions_keep_the_labels_of_the_installed_release(repo):
     pins = "pinnedVersions: [{name: llm, version: 0.1.0, appVersion: app-0.1.0}]"
     files = labelled_chart(settings=SETTINGS, picker=DEPLOYMENT) | BUMP | {RELEASE: release(spec=pins)}
@@ -79,6 +81,7 @@ def test_a_version_that_reaches_a_label_indirectly_is_pinned_too(repo):
     assert pod_template(source)["metadata"]["labels"] == {"a": "v0.0.0", "b": "v0.0.0"}
 
 
+@pytest.mark.slow
 def test_a_version_in_the_settings_is_a_real_change(repo):
     files = labelled_chart(serving=LABELLED_SERVING, settings=config_map("version: {{ .Chart.Version }}"))
     before, after = render(repo, files), render(repo, BUMP)

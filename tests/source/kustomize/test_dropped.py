@@ -10,6 +10,8 @@ from tests.programs import program
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, codes
 
+pytestmark = pytest.mark.slow
+
 RECORD = "rollouts/.dropped-folders"
 PROD = "specs/prod/kustomization.yaml"
 

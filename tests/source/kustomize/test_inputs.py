@@ -4,6 +4,8 @@ import pytest
 
 from tests.source.kustomize.support import dump, manifest, read
 
+pytestmark = pytest.mark.slow
+
 SERVICE = {"service.yaml": manifest("Service", "chat")}
 LABELS = manifest(
     "LabelTransformer",

@@ -9,6 +9,8 @@ from gitops_rollout.source.reader import make_reader
 from tests.programs import program
 from tests.source.kustomize.support import dump, model, names
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("paths", "overlay", "text", "built"),

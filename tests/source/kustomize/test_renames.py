@@ -18,6 +18,8 @@ from tests.source.kustomize.support import (
 )
 from tests.source.source_repo import key, kustomize_runner, policy, warning_codes
 
+pytestmark = pytest.mark.slow
+
 POD = {
     "serviceAccountName": "runner",
     "imagePullSecrets": [{"name": "token"}, {"name": "external"}],

@@ -7,6 +7,8 @@ from gitops_rollout.source.kustomize.kustomization_file import read_kustomizatio
 from tests.source.kustomize.support import manifest, model, names, read
 from tests.source.source_repo import codes, serving, warning_codes
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("parent", "overlay", "text"),

@@ -16,6 +16,8 @@ from tests.drawn import drawn
 from tests.traffic.route_specs import KEY, document, http_route, is_valid_and_defaulted, resolved_gateway
 from tests.traffic.route_strategies import CANDIDATE, STABLE, gateways, matching_request, traffic_split
 
+pytestmark = pytest.mark.slow
+
 EXPECTED_ROUTE = """
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute

@@ -192,6 +192,7 @@ def published_server(team):
     return yaml.safe_load(team.published(file=f"traffic/{name}.yaml"))["spec"]
 
 
+@pytest.mark.slow
 def test_manual_attach_then_edits_that_need_a_gate_or_a_detach(tmp_path):
     team, files = create_team(tmp_path), disaggregated(EXAMPLE)
 

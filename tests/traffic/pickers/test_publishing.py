@@ -8,6 +8,8 @@ from tests.reconcile.support.world import World
 from tests.traffic.pickers.publishing import merge_all, published
 from tests.traffic.pickers.specs import PICKER, SERVING, files
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def world(tmp_path):

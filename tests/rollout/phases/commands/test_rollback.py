@@ -10,10 +10,11 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind, Presence
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER
-from tests.drawn import slow_except
 from tests.rollout.support import graphs, parallel_serving
 from tests.rollout.support.stage import Stage, groups, steps
 from tests.simulate.support.sweep import SHAPES, sweep_source
+
+pytestmark = pytest.mark.slow
 
 BACK = Command(CommandKind.ROLLBACK)
 NOW = replace(BACK, immediate=True)
@@ -109,8 +110,7 @@ def test_now_is_refused_where_a_parallel_candidate_has_to_drain_first():
     assert "must be removed first; nothing was done" in stage.refusal(replace(NOW, revision="1"))
 
 
-@pytest.mark.parametrize("shape", slow_except(SHAPES, "groups-routed", "new-graph-routed"))
-@pytest.mark.sampled(4)
+@pytest.mark.parametrize("shape", SHAPES)
 def test_now_restores_the_previous_stable_under_every_strategy(shape):
     play = prepare_simulation(sweep_source(shape, "bare"), Faults())
     list(play._calm())

@@ -18,6 +18,8 @@ from tests.rollout.support.graphs import SIZES, graph, policy
 from tests.rollout.support.observed import NEW, OLD, ObservedStage, mid_rollout
 from tests.rollout.support.routed import step
 
+pytestmark = pytest.mark.slow
+
 TTFT = Check("ttft", preset=Preset.TTFT, engine=Engine.VLLM, maximum=2)
 FINAL = replace(TTFT, on_failure=OnFailure.ROLLBACK)
 SLOW = "p95 time to first token at worst 3.1 s (2026-05-01T12:07:00Z); good is at most 2 s"

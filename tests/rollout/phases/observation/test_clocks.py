@@ -13,6 +13,8 @@ from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.observed import NEW, OLD, SOAKED, mid_rollout
 from tests.rollout.support.waiting import DAY_AT_HALF
 
+pytestmark = pytest.mark.slow
+
 
 def soak_end(stage):
     return stage.last.plan.gate_from

@@ -19,6 +19,7 @@ from tests.rollout.support.observed import CLUSTER, NEW, OLD, ObservedStage, att
 from tests.rollout.support.routed import step
 
 
+@pytest.mark.slow
 def test_only_attach_and_steps_need_approval() -> None:
     stage = mid_rollout("canary", "half", "all")
     assert stage.steps_asked == ["attach", "canary", "half", "all"]
@@ -57,6 +58,7 @@ def test_collapsed_steps_need_approval_if_any_of_them_does() -> None:
     assert (stage.gate is not None and stage.gate.step, list(stage.sizes)) == ("all", [OLD])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("about", [FactType.LIVE, FactType.ROUTABLE, FactType.ACCEPTED])
 def test_unknown_fact_blocks_progress(about: FactType) -> None:
     stage = mid_rollout("canary")
@@ -109,6 +111,7 @@ def test_no_gate_opens_on_facts_about_an_earlier_commit() -> None:
     assert stage.settle().gate is not None
 
 
+@pytest.mark.slow
 def test_traffic_needs_approval_when_a_step_moves_no_replicas() -> None:
     shares = (step(f"{share}%", weight=share, name=f"to-{share}") for share in (25, 50, 100))
     stage = attached(policy(*shares, proof=Proof.CLUSTER), dict.fromkeys(SIZES, 1))
@@ -276,6 +279,7 @@ def test_scaling_stable_down_does_not_repeat_the_soak() -> None:
     assert stage.gate is not None
 
 
+@pytest.mark.slow
 def test_capacity_limited_step_finishes_without_another_gate() -> None:
     terms = policy(proof=Proof.CLUSTER, capacity=Capacity(Amount(25, percent=True)))
     stage = mid_rollout("canary", "half-traffic", "all", terms=terms)

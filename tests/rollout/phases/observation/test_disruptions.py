@@ -13,6 +13,8 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from tests.rollout.support.gpu_pool import Pool
 from tests.rollout.support.observed import NEW, SOAKED, starting
 
+pytestmark = pytest.mark.slow
+
 
 class Candidate:
     """One pod, which gets a new node whenever it is replaced."""
@@ -88,7 +90,6 @@ LOSSES = {
 
 @pytest.mark.parametrize("seen", [("loading", "ready"), ("ready",), ("loading",)], ids="+".join)
 @pytest.mark.parametrize("loss", LOSSES)
-@pytest.mark.sampled(9)
 def test_only_its_own_losses_fail_a_candidate(loss, seen):
     node, last_seen, fails = LOSSES[loss]
     chat = Candidate()

@@ -77,6 +77,7 @@ def test_deadline_counts_from_when_the_candidate_stopped_serving():
     assert "progress deadline" in stage.run(times=1).state.rejected.unhealthy
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("minutes_apart", "failed_at"), [(10, 3), (45, 6), (300, None)])
 def test_flapping_rolls_back_but_rare_blips_do_not(minutes_apart, failed_at):
     stage, failures = canary_with(), []

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.state.external_checks import has_probe
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
@@ -10,6 +12,8 @@ from tests.bench.checks import parse_check
 from tests.rollout.support.graphs import graph, policy
 from tests.rollout.support.observed import NEW, OLD, ObservedStage
 from tests.rollout.support.routed import step
+
+pytestmark = pytest.mark.slow
 
 ERRORS = Fact(FactType.PASSED, "errors")
 CHECKS = ("{preset: errors, engine: VLLM, lowTraffic: Pass}", "{preset: probe, onFailure: Rollback}")

@@ -13,6 +13,8 @@ from gitops_rollout.reconcile.attribution import changed_aspect
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests.rollout.support.gpu_pool import NEW, NO_ROOM, OLD, STEPS, Pool, Worker, gpu_graph
 
+pytestmark = pytest.mark.slow
+
 NO_SURGE = Capacity(Amount(0), Amount(1))
 SURGE_ONE = Capacity(Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
@@ -122,7 +124,6 @@ def test_an_abort_ends_a_postponed_rollout(hours):
 
 @pytest.mark.parametrize("hours", [0, 1.5])
 @pytest.mark.parametrize("change", ["policy", "capacity", "revision", "revert and redo"])
-@pytest.mark.sampled(4)
 def test_the_approval_covers_no_other_policy_or_commit(change, hours):
     pool, chat = postponed()
     pool.run(hours)
@@ -144,7 +145,6 @@ def test_the_approval_covers_no_other_policy_or_commit(change, hours):
     ("capacity", "replicas", "free", "limit"),
     [(None, 4, 2, None), (None, 3, 4, 2), (SURGE_ONE, 3, 1, None), (SURGE_ONE, 3, 2, None), (None, 1, 1, 2)],
 )
-@pytest.mark.sampled(2)
 def test_competing_rollouts_all_finish_on_their_first_approval(capacity, replicas, free, limit):
     pool = Pool(free, max_concurrent=limit, load=timedelta(minutes=20))
     workloads = [pool.add(capacity, replicas) for _ in range(3)]

@@ -74,6 +74,7 @@ def low(written: object) -> int:
     return written if isinstance(written, int) else 99
 
 
+@pytest.mark.slow
 @drawn(40)
 @given(
     moves=st.lists(st.sampled_from(["merge", "merge", A, B, C, "abort", "retry"]), max_size=8), data=st.data()

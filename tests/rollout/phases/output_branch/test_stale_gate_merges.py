@@ -12,6 +12,8 @@ from tests.golden.worked_example import Row, commit_revision, read_row, start_ex
 from tests.reconcile.support.world import World, codes
 from tests.rollout.support.stale_gates import Clone, stale_gates_over_time
 
+pytestmark = pytest.mark.slow
+
 
 def scenario(world: World) -> list[Callable[[], object]]:
     return [

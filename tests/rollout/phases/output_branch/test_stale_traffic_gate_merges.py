@@ -14,6 +14,8 @@ from tests.reconcile.support.specs import routed, serving
 from tests.reconcile.support.world import World, codes
 from tests.rollout.support.stale_gates import Clone, stale_gates_over_time
 
+pytestmark = pytest.mark.slow
+
 RECORD = "rollouts/serving/chat/rollout.yaml"
 ROUTE = "rollouts/serving/chat/traffic/httproute.yaml"
 
@@ -53,7 +55,6 @@ def published(world: World) -> Json:
     return at(record.value, "state", "published")
 
 
-@pytest.mark.slow
 def test_stale_gate_conflicts_however_it_is_merged(world: World, clone: Clone) -> None:
     seen = 0
     for head, stale in stale_gates_over_time(world, scenario(world)):

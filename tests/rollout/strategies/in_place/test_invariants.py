@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -15,6 +16,8 @@ from tests.drawn import drawn
 from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.in_place import NEXT, InPlaceStage, all_pods_on, resting
 from tests.rollout.support.observed import NEW, OLD
+
+pytestmark = pytest.mark.slow
 
 Move: TypeAlias = tuple[str, object]
 Pods: TypeAlias = dict[str, dict[str, int]]

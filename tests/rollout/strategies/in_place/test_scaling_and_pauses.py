@@ -161,6 +161,7 @@ SHARES = st.lists(st.integers(1, 99), max_size=3, unique=True).map(sorted)
 COUNT = st.integers(1, 12)
 
 
+@pytest.mark.slow
 @drawn(20)
 @given(percents=SHARES, prefill=COUNT, decode=COUNT, later=st.tuples(COUNT, COUNT))
 @example(percents=[1, 2, 51], prefill=1, decode=3, later=(2, 1))  # scaling merges 51% into the last step

@@ -28,6 +28,8 @@ from tests.rollout.support.observed import NEW, OLD
 from tests.rollout.support.router_invariants import assert_router_invariants, state_of
 from tests.rollout.support.stage import HOME
 
+pytestmark = pytest.mark.slow
+
 HALF = {"Frontend": 1, "Decode": 2, "Prefill": 2}
 
 

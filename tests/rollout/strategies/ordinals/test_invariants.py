@@ -2,11 +2,14 @@
 
 from collections.abc import Callable
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tests.drawn import drawn
 from tests.rollout.support.ordinal_simulation import LAST_STEP, Move, OrdinalSimulation, Turn
+
+pytestmark = pytest.mark.slow
 
 MERGES: list[Move] = [("merge", None)] * 4
 SOURCE: list[Move] = [

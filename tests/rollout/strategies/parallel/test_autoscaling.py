@@ -22,6 +22,8 @@ from tests.rollout.support.observed import CLUSTER, ObservedStage
 from tests.rollout.support.parallel_serving import NEW, OLD, PARALLEL, ParallelStage
 from tests.rollout.support.stage import groups, steps
 
+pytestmark = pytest.mark.slow
+
 AUTOSCALED = replace(PARALLEL, replicas_from=ReplicasFrom.CLUSTER, proof=Proof.CLUSTER)
 
 

@@ -25,6 +25,8 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests.rollout.support.graphs import GraphStage, graph, policy
 from tests.rollout.support.routed import step
 
+pytestmark = pytest.mark.slow
+
 OLD = "engine:1.0.0"
 NEW = "engine:2.0.0"
 NO_SURGE = Capacity(Amount(0), Amount(1))
@@ -130,7 +132,6 @@ def test_a_renamed_worker_finishes_within_the_limit(capacity):
 
 @pytest.mark.parametrize("count", [2, 3, 8])
 @pytest.mark.parametrize("split", [(3, 1, 0), (2, 2, 50), (1, 3, 100), (0, 3, 100)])
-@pytest.mark.sampled(6)
 def test_scaling_without_surge_keeps_the_limit(split, count):
     stage = offered(NO_SURGE).until(*split)
     stage.source(graph(NEW, {"Frontend": 1, "Decode": count})).settle()

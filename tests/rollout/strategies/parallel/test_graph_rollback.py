@@ -5,6 +5,8 @@ import pytest
 from gitops_rollout.rollout.state.inputs import Command
 from tests.rollout.support.graphs import ALL_GATES, SIZES, graph, mid_rollout
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW = "engine:1.0.0", "engine:2.0.0"
 NOTHING = dict.fromkeys(SIZES, 0)
 

@@ -1,9 +1,13 @@
 """A Parallel rollout of a graph: the order of its gates, and the replicas of both graphs at each."""
 
+import pytest
+
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.strategy import Capacity
 from tests.rollout.support.graphs import ALL_GATES, SIZES, GraphStage, graph, mid_rollout, policy
+
+pytestmark = pytest.mark.slow
 
 OLD, NEW = "engine:1.0.0", "engine:2.0.0"
 NOTHING = dict.fromkeys(SIZES, 0)

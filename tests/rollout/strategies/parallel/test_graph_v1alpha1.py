@@ -9,6 +9,8 @@ from tests.kinds.dynamograph.manifests import alpha_graph as alpha
 from tests.kinds.dynamograph.manifests import service
 from tests.rollout.support.graphs import ALL_GATES, SIZES, GraphStage, graph, policy
 
+pytestmark = pytest.mark.slow
+
 OLD, NEW, NEXT = "engine:1.0.0", "engine:2.0.0", "engine:3.0.0"
 KINDS: Mapping[str, Object] = {
     "Frontend": {"componentType": "frontend"},

@@ -13,6 +13,8 @@ from gitops_rollout.rollout.state.inputs import Command
 from tests.rollout.support.parallel_serving import NEW, OLD, PARALLEL, rolling
 from tests.rollout.support.stage import groups
 
+pytestmark = pytest.mark.slow
+
 NO_SURGE = replace(PARALLEL, capacity=Capacity(Amount(0), Amount(1)))
 
 

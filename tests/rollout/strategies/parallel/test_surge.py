@@ -12,6 +12,8 @@ from tests.rollout.support.parallel_serving import OLD, PARALLEL, rolling
 from tests.rollout.support.routed import step
 from tests.rollout.support.stage import groups
 
+pytestmark = pytest.mark.slow
+
 CAPACITIES = [Capacity(), Capacity(Amount(1))]
 if LONG:
     CAPACITIES += [Capacity(Amount(2), Amount(1)), Capacity(None, Amount(1)), Capacity(Amount(0), Amount(1))]

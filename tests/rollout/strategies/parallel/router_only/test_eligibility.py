@@ -131,6 +131,7 @@ def test_contract_is_evaluated_only_until_the_first_gate_is_merged() -> None:
     assert stage.settle().state.graphs[1].holds == ("Frontend",)
 
 
+@pytest.mark.slow
 def test_after_dropping_the_contract_a_full_graph_replaces_both_graphs() -> None:
     stage = promoted()
     stage.policy = graphs.policy()

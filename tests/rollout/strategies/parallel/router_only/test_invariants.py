@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import pairwise
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -196,6 +197,7 @@ WHOLE: Move = ("workers", "engine:2.0.0")
 MERGE: Move = ("merge", None)
 
 
+@pytest.mark.slow
 @given(begun=BEGUN, moves=runs(OF_ALL))
 @example(begun=ROUTER_GATES, moves=[WHOLE, *[MERGE] * 11])
 @example(begun=ROUTER_GATES, moves=[WHOLE, *[MERGE] * 8, ("workers", WORKERS), ("later", 11)])

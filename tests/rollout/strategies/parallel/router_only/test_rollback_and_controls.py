@@ -26,6 +26,8 @@ from tests.rollout.support.router_only import (
     total_replicas,
 )
 
+pytestmark = pytest.mark.slow
+
 ROLLBACK_GATES = {"stable-traffic", "drained", "complete"}
 
 

@@ -1,5 +1,7 @@
 """Router-only rollouts, whose candidate uses the workers of stable, and the rollouts that follow them."""
 
+import pytest
+
 from gitops_rollout.api.json_values import at, mapping
 from tests.rollout.support.graphs import SIZES, GraphStage, sizes
 from tests.rollout.support.router_only import (
@@ -18,6 +20,8 @@ from tests.rollout.support.router_only import (
     total_replicas,
     worker_namespace,
 )
+
+pytestmark = pytest.mark.slow
 
 PROTECTED = "argocd.argoproj.io/sync-options"
 
