@@ -224,6 +224,14 @@ def test_each_application_of_a_local_chart_is_a_release(user):
     assert images == {"ai/a": "vllm/vllm-openai:a", "ai/b": "vllm/vllm-openai:b"}
 
 
+def test_chart_whose_template_names_the_engine_is_a_release(user):
+    template = server("chat", image="vllm/vllm-openai:{{ .Values.tag }}")
+    chart = CHART | {"charts/llm/values.yaml": "tag: v1\n", "charts/llm/templates/all.yaml": template}
+    user.has(chart | {"cd/all.yaml": argo("chat", "charts/llm", destination={"namespace": "ai"})})
+    assert user.init("--commit")["leftOut"] == []
+    assert [image_of(value) for value in publish(user).values()] == ["vllm/vllm-openai:v1"]
+
+
 def test_unknown_generator_is_a_stated_assumption(user):
     user.has(
         {

@@ -170,6 +170,7 @@ def test_blocked_network_is_unknown():
         result = probe_ports((port, full.getsockname()[1]), timeout=1)
     assert result.answer is UNKNOWN
     assert "the candidate cannot be reached; run the service in the cluster" in result.description
+    assert "networkPolicy.extraEgress" in result.description
 
 
 @pytest.mark.real

@@ -1,5 +1,6 @@
 """Rollouts in which features meet cause no outage that they could avoid."""
 
+import json
 from dataclasses import fields, replace
 from datetime import timedelta
 from itertools import groupby
@@ -13,6 +14,7 @@ from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.invariants.excuses import Excuse
+from gitops_rollout.simulate.invariants.shortfall import judge_shortfall
 from gitops_rollout.simulate.source import AFTER, THIRD
 from tests.drawn import LONG, SEED
 from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
@@ -229,6 +231,41 @@ def test_an_outsider_is_excused_only_if_it_came_after_the_pod_stopped():
     assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
 
 
+def test_an_outsider_is_excused_for_a_day_at_most():
+    fleet, member = start(NO_SURGE, 2)
+    world = member.world
+    fleet.run(hours=1, until=lambda: world.scheduler.pending)
+    fleet.pool.queue_foreign_pod(world.meter.dropped_at - MINUTE, 72 * HOUR)
+    fleet.run(hours=0.3)
+    judge_shortfall(world, world.now + 23 * HOUR)
+    assert fleet.violations == []
+    judge_shortfall(world, world.now + 3 * HOUR)
+    assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
+
+
+def test_a_fault_excuses_no_pending_pod_unless_an_outsider_has_its_gpu():
+    fleet, member = start(NO_SURGE, 2)
+    world = member.world
+    fleet.run(hours=1, until=lambda: world.scheduler.pending)
+    fleet.pool.free -= 1
+    world.meter = replace(world.meter, is_drop_forced=True)
+    fleet.run(hours=0.3)
+    assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
+
+
+def test_a_reversed_drain_is_timed_from_its_own_start():
+    fleet, member = start(NO_SURGE, 2, policy=ONCE + "  retireDelay: 30m\n")
+    world = member.world
+    fleet.run(hours=6, until=lambda: world.snapshot.state.published.weight == 100)
+    fleet.run(hours=0.4)
+    capacity = world.meter.capacity
+    assert world.meter.idle > 20 * MINUTE
+    assert member.simulation.actors._ordered(Command.ABORT)
+    member.wake()
+    fleet.run(hours=1, until=lambda: [*world.snapshot.traffic_split.plain] == [world.snapshot.state.stable])
+    assert (world.meter.capacity, world.meter.idle) == (capacity, timedelta())
+
+
 def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     fleet = Fleet([build_source("chat", "serving", 2, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
     fleet.run(hours=0.3)
@@ -243,11 +280,20 @@ def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
     assert_loses_only(fleet, member, loads=2)
 
 
-def start_half_updated_in_place(replicas):
+def allow_unavailable(manifests, count):
+    strategy = {"type": "ServingGroupRollingUpdate", "rollingUpdateConfiguration": {"maxUnavailable": count}}
+    line = f"\nspec:\n  rolloutStrategy: {json.dumps(strategy)}\n".encode()
+    return {state: manifest.replace(b"\nspec:\n", line) for state, manifest in manifests.items()}
+
+
+def start_half_updated_in_place(replicas, max_unavailable=None):
     routed = yaml.safe_load(ROUTED)["spec"]
     policy = {"proof": "Cluster", "gate": "Automatic", "steps": ["50%", "100%"], "soak": "1h"}
     policy |= {name: routed[name] for name in ("gateway", "adopt")}
-    fleet = Fleet([build_source("chat", "serving", replicas, policy)], GpuPool(0))
+    source = build_source("chat", "serving", replicas, policy)
+    if max_unavailable:
+        source = replace(source, manifests=allow_unavailable(source.manifests, max_unavailable), states={})
+    fleet = Fleet([source], GpuPool(0))
     (member,) = fleet.members
     fleet.run(hours=6, until=lambda: member.world.snapshot.state.published.weight == 50)
     member.world.source_state = member.world.source.state(THIRD)
@@ -274,6 +320,13 @@ def test_a_newer_commit_in_place_frees_no_gpu_for_an_outsider(hours):
     fleet.pool.free += 1
     fleet.run(hours=16)
     assert (fleet.violations, member.is_updated) == ([], True)
+
+
+def test_a_return_in_place_waits_for_an_outsider_that_only_its_whole_round_would_admit():
+    fleet, member = start_half_updated_in_place(6, max_unavailable=2)
+    fleet.pool.queue_foreign_pod(fleet.now, 24 * HOUR, gpus=2)
+    fleet.run(hours=2)
+    assert (fleet.violations, member.world.meter.capacity) == ([], 1)
 
 
 @pytest.mark.parametrize("hours", [1, 0.3])

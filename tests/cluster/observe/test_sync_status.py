@@ -97,6 +97,15 @@ def test_each_kind_of_mismatch_has_its_reason_and_message(found: Any, reason: st
     assert said in status.message
 
 
+@pytest.mark.parametrize(("application", "has_remedy"), [("rollouts.others", True), ("models", False)])
+def test_object_that_argo_cd_has_synced_from_others_gets_the_command_that_moves_it(application, has_remedy):
+    found = live_with_seq(None)
+    found["metadata"]["namespace"] = "serving"
+    found["metadata"]["annotations"] = {"argocd.argoproj.io/tracking-id": f"{application}:chat"}
+    command = "kubectl annotate modelserving chat -n serving argocd.argoproj.io/tracking-id-"
+    assert (command in compare_with_live(published(), found).message) == has_remedy
+
+
 def test_live_string_values_never_appear_in_messages() -> None:
     found = live(roles=[{"name": "decode", "image": "token-of-somebody"}])
     assert (
