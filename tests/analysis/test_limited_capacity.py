@@ -10,7 +10,6 @@ from tests.bench.checks import SUBJECT, parse_check
 from tests.bench.traffic.__main__ import CANDIDATES
 from tests.bench.traffic.budgets import BudgetRollout
 from tests.bench.traffic.rollout import BEFORE, Candidate, Rollout, Service
-from tests.drawn import LONG
 
 pytestmark = pytest.mark.slow
 
@@ -68,7 +67,6 @@ def test_first_commit_of_an_abort_takes_all_traffic_if_most_requests_fail(name, 
     assert rollout.world.snapshot.state.published.traffic_percent == weight
 
 
-@pytest.mark.skipif(not LONG, reason="each run simulates six hours of requests")
 @pytest.mark.parametrize(("name", "seed", "verdict"), [("identical", 3000, "yes"), ("slow-decode", 2, "no")])
 def test_the_last_soak_waits_only_for_a_queue_that_shrinks(name, seed, verdict):
     rollout = BudgetRollout(Service("chat", "cache-aware", 0.8, 4), CANDIDATES[name], seed)

@@ -12,7 +12,6 @@ from itertools import islice
 
 import pytest
 
-from tests.drawn import LONG
 from tests.manual.guide import DOCS, follows, read_commands
 from tests.manual.production import BAD, SET_UP, WORKLOADS, install, open_production
 from tests.servers.gateways import GATEWAY
@@ -139,7 +138,6 @@ def test_a_sync_tool_that_does_not_know_the_repository_gets_access(guide, produc
         guide.run()
 
 
-@pytest.mark.skipif(not LONG, reason="the guide to direct apply covers it; set GITOPS_ROLLOUT_LONG=1")
 @pytest.mark.parametrize("production", ["argocd"], indirect=True)
 @follows("start/production.md", *SET_UP)
 def test_the_set_up_works_in_the_same_order_with_direct_apply(guide, production, tmp_path):

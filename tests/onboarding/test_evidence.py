@@ -7,7 +7,7 @@ from hypothesis import HealthCheck, given
 from hypothesis import strategies as st
 
 from tests.cli.shell import run
-from tests.drawn import LONG, drawn
+from tests.drawn import drawn
 from tests.onboarding.specs import (
     AUTOSCALER,
     GRAPH,
@@ -81,7 +81,6 @@ def test_unrelated_files_change_nothing_that_init_writes(user, additions):
 
 
 @pytest.mark.usefixtures("tools")
-@pytest.mark.skipif(not LONG, reason="the test above has hundreds; set GITOPS_ROLLOUT_LONG=1")
 def test_five_thousand_unrelated_files_change_nothing_either(user):
     # Eight additions have eleven files.
     assert_ignored(user, [(PARENTS[number % 5], UNRELATED[number % 8]) for number in range(3640)])

@@ -12,7 +12,6 @@ from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer
-from tests.drawn import LONG
 from tests.probe.support import MARKS, probe_ports
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 from tests.servers.engine import Engine, serve_engine
@@ -152,7 +151,6 @@ def test_after_a_downtime_the_candidate_serves_and_the_change_stays_visible(owne
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not LONG, reason="only in the long suite")
 def test_candidate_that_awaits_its_merge_serves_if_stable_goes_down(owner):
     owner.adopt(**POLICY, gate="Automatic")
     (stable,) = owner.running

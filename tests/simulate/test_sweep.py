@@ -66,7 +66,6 @@ def test_cleanup_at_the_deadline_keeps_the_invariants(shape):
     [("parallel-routed", "some,reverts,obstacles", 2), ("parallel", "some", 1)],
     ids=["unreadable source", "skipped sync without a route"],
 )
-@pytest.mark.skipif(not LONG, reason="part of the long suite")
 def test_cleanup_under_faults(shape, faults, seed):
     simulation = prepare_simulation(sweep_source(shape, "cleanup", "Manual"), Faults.parse(faults), seed)
     list(simulation.snapshots())

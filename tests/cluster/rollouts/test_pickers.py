@@ -5,7 +5,6 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.report.workload_status import status_of
-from tests.drawn import LONG
 
 
 def turn(stage, count=3):
@@ -64,7 +63,7 @@ def test_traffic_waits_for_the_picker_and_leaves_a_broken_backend(canary):
     assert (canary.live("Deployment", f"{stable}-epp")["spec"], routed_pools(canary)) == (picker, {stable})
 
 
-@pytest.mark.skipif(not LONG, reason="runs in the long suite")
+@pytest.mark.slow
 def test_an_abort_waits_for_the_picker_of_stable(canary):
     gateway, (stable, candidate) = canary.players[-1], offer(canary)
     canary.until("WaitingForGate", merges=3)

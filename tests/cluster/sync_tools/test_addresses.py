@@ -5,7 +5,6 @@ import yaml
 
 from tests.cluster.support.service_route import Callers, commit_objects, commit_policy
 from tests.cluster.support.stage import Stage
-from tests.drawn import LONG
 from tests.reconcile.support.services import GRAPH, graph
 from tests.servers.crds import DYNAMO, install_crds
 from tests.servers.dynamo import DynamoPlayer
@@ -14,7 +13,6 @@ from tests.servers.engine import Engines
 pytestmark = [
     pytest.mark.real,
     pytest.mark.slow,
-    pytest.mark.skipif(not LONG, reason="set GITOPS_ROLLOUT_LONG=1"),
 ]
 
 

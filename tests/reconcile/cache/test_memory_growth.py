@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from tests.bench.measuring import image_environment
-from tests.drawn import LONG
 
 PASSES = 1_000
 SCRIPT = """
@@ -21,7 +20,6 @@ for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), int(sys.a
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not LONG, reason="part of the long suite")
 @pytest.mark.timeout(1800)
 def test_memory_does_not_grow_with_more_passes(tmp_path: Path) -> None:
     # A process of its own: this one collects garbage rarely, and reuses memory that other tests have freed.

@@ -194,7 +194,7 @@ def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal()
     assert world.snapshot.count(world.snapshot.state.stable).existing >= 3
 
 
-@pytest.mark.skipif(not LONG, reason="set GITOPS_ROLLOUT_LONG=1")
+@pytest.mark.timeout(300)  # the fault is a run without an end
 def test_a_run_ends_although_windows_keep_waking_a_stalled_rollout():
     """A force-push has left a protected route in the cluster, which only a person can delete."""
     assert run_findings("in-place-told", "all", 4) == []
