@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATH = Path(__file__).parents[1] / "ci.tsv"
-BUDGET_SECONDS = 1550
-"""CPU seconds. Two cores take about 14 minutes for that, which keeps all of CI within 20."""
+BUDGET_SECONDS = 1650
+"""CPU seconds. Two cores take about 15 minutes for that, which keeps all of CI within 20."""
 
 RANKED = "ranked"
 REASONS = {
@@ -16,7 +16,7 @@ REASONS = {
     "format": "a released format or name",
     "journey": "a journey for a workload kind, a sync tool or a real server",
     "manual": "a page of the manual",
-    RANKED: "chosen by the ranking, which may replace it",
+    RANKED: "fills the budget, and the next ranking may replace it",
 }
 _HEADER = "cpu_seconds\treason\ttest"
 
