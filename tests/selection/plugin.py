@@ -62,7 +62,9 @@ class ListedTests:
 
     def _report_stale_entries(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         missing = self._tests - {item.nodeid for item in items if is_long(item)}
-        stale = sorted(test for test in missing if not test.startswith(tuple(self._unimported)))
+        # Without the outside data a matrix may be empty, and pytest then gives it this one case.
+        empty = [item.nodeid.removesuffix("NOTSET]") for item in items if item.nodeid.endswith("[NOTSET]")]
+        stale = sorted(test for test in missing if not test.startswith((*self._unimported, *empty)))
         if stale:
             # A report reaches the terminal from a worker too, unlike an exception.
             text = "\n".join(["These tests no longer exist, or are not long. Rename or remove them:", *stale])

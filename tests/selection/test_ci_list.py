@@ -36,7 +36,7 @@ def test_every_entry_is_an_existing_long_test():
     environment = {name: value for name, value in os.environ.items() if not name.startswith(sizing)}
     command = [sys.executable, "-m", "pytest", f"--listed={PATH}", "--collect-only", "-qq", "--assert=plain"]
     result = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stderr + result.stdout[-3000:]
+    assert result.returncode == 0, result.stderr + result.stdout.partition("= ERRORS =")[2]
 
 
 def test_every_pinned_seed_of_the_random_rollouts_is_listed():

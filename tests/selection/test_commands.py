@@ -31,6 +31,11 @@ def test_command():
     subprocess.run([sys.executable, "-m", "gitops_rollout", "explain"], check=True)
 
 @pytest.mark.slow
+@pytest.mark.parametrize("file", [])
+def test_data(file):
+    pass
+
+@pytest.mark.slow
 def test_skipped():
     pytest.skip("no program")
 """
@@ -69,10 +74,9 @@ def test_the_fast_run_leaves_out_long_tests_and_does_not_import_long_files(run, 
     assert (result.returncode, passed(result)) == (0, ["test_fast"])
 
 
-def test_only_listed_tests_run_and_a_skipped_module_is_no_error(run, tmp_path):
-    (tmp_path / "list").write_text(
-        "1 harm test_mixed.py::test_long[b]\n1 harm test_without_data.py::test_a\n"
-    )
+def test_only_listed_tests_run_and_missing_outside_data_is_no_error(run, tmp_path):
+    tests = ["test_mixed.py::test_long[b]", "test_mixed.py::test_data[a]", "test_without_data.py::test_a"]
+    write_entries([Entry(test, 1, "harm") for test in tests], tmp_path / "list")
     result = run("pytest", "--listed=list")
     assert (result.returncode, passed(result)) == (0, ["test_long[b]"])
 
@@ -128,4 +132,4 @@ def test_reach_is_recorded_for_each_test_and_its_commands_and_ranked(run, tmp_pa
 
     assert run("tests.selection", "--list=list", "rank", "records").returncode == 0
     listed = {entry.test.partition("::")[2] for entry in read_entries(tmp_path / "list")}
-    assert listed == files.keys() - {"test_fast", "test_skipped"}
+    assert listed == files.keys() - {"test_fast", "test_skipped", "test_data[NOTSET]"}
