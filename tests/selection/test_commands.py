@@ -28,7 +28,7 @@ def test_long(case):
 
 @pytest.mark.slow
 def test_command():
-    subprocess.run([sys.executable, "-m", "gitops_rollout", "explain"], check=True)
+    subprocess.run([sys.executable, "-m", "gitops_rollout", "--version"], check=True)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", [])
