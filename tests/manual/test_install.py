@@ -20,6 +20,7 @@ def test_installed_command_runs_without_the_clone(guide):
         shutil.copy(ROOT / name, guide.folder)
     guide.environment.pop("PYTHONPATH", None)
     guide.environment["XDG_CONFIG_HOME"] = str(Path.home() / ".config")  # pip's index may be configured there
+    guide.environment["PIP_COMPILE"] = "0"  # saves compiling the modules that no command imports
     pipx = guide.stand_in("pipx")
 
     guide.run()

@@ -131,7 +131,7 @@ def test_a_failing_check_fails_ci(tmp_path: Path) -> None:
     assert result.stdout.splitlines()[-1] == "== 1 failed, 2 passed in 1s =="
 
 
-@pytest.mark.parametrize("failing", ["test-wheel", "test-ci"])
+@pytest.mark.parametrize("failing", ["browser", "programs", "test-wheel", "test-ci"])
 def test_a_failure_beside_another_stage_fails_ci(tmp_path, failing):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     recipe = f'[ "$@" != "{failing}" ] || {{ echo "== 1 failed in $@ =="; exit 1; }}'
