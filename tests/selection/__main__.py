@@ -93,7 +93,7 @@ def main() -> None:
     rank = commands.add_parser("rank", help=rank_tests.__doc__)
     rank.add_argument("folder", type=Path)
     # Chosen tests share fewer fixtures than in the measured run, and new entries need room.
-    rank.add_argument("--seconds", type=float, default=0.95 * BUDGET_SECONDS, help="CPU seconds to fill")
+    rank.add_argument("--seconds", type=float, default=0.98 * BUDGET_SECONDS, help="CPU seconds to fill")
 
     commands.add_parser("changed", help="Print the tests for changes since a commit.").add_argument("commit")
 

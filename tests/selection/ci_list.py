@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATH = Path(__file__).parents[1] / "ci.tsv"
-BUDGET_SECONDS = 1650
+BUDGET_SECONDS = 1300
 """CPU seconds. Two cores take about 15 minutes for that, which keeps all of CI within 20."""
 
 RANKED = "ranked"

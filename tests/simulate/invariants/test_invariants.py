@@ -198,3 +198,10 @@ def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal()
 def test_a_run_ends_although_windows_keep_waking_a_stalled_rollout():
     """A force-push has left a protected route in the cluster, which only a person can delete."""
     assert run_findings("in-place-told", "all", 4) == []
+
+
+@pytest.mark.timeout(120)
+def test_a_stalled_run_ends_at_the_limit_of_idle_waits(monkeypatch):
+    """The same run, at a fraction of the cost."""
+    monkeypatch.setattr("gitops_rollout.simulate.engine._STALLED_WAITS", 30)
+    assert run_findings("in-place-told", "all", 4) == []
