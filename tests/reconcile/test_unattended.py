@@ -1,14 +1,17 @@
 """A rollout without a cluster meets mistakes in the source, and tells people why it holds."""
 
+from datetime import UTC, datetime
+
 import pytest
 
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.forge.results.wording import describe_obstacle
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.onboarding.export import plan_export
+from gitops_rollout.onboarding.export import _describe_unfinished, plan_export
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.phases.output_branch.orphans import has_no_replicas
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests import gitrepo
 from tests.reconcile.support.specs import serving
@@ -112,4 +115,18 @@ def test_a_graph_whose_endpoint_picker_runs_is_not_empty(kind_of_component, is_e
         "kind": "DynamoGraphDeployment",
         "spec": {"services": {"Only": {"componentType": kind_of_component, "replicas": 1}}},
     }
-    assert has_no_replicas(kind, kind.parallel.scale_to_zero(graph)) is is_empty
+    orphan = kind.parallel.scale_to_zero(graph)
+    assert has_no_replicas(kind, orphan) is is_empty
+
+    accepted = Accepted("", {}, {"strategy": Strategy.NEW_GRAPH.value})
+    state = State(
+        seq=2,
+        workload=Identity(graph["kind"]),
+        accepted=accepted,
+        stable="r1",
+        since=Since(datetime(2026, 1, 5, tzinfo=UTC)),
+        installation="test",
+        orphans={"chat": orphan},
+    )
+    obstacle = _describe_unfinished(kind, state, "chat")
+    assert obstacle == "" if is_empty else "the removal of an old object" in obstacle

@@ -146,6 +146,11 @@ def test_application_may_come_from_an_application_set(repo):
         ),
         ({"specs/chat.yaml": opt_in() + "  values: {a: 1}\n" + helm_release()}, "HelmRelease states this"),
         ({"specs/chat.yaml": opt_in()}, "no HelmRelease chat"),
+        ({"specs/chat.yaml": opt_in("Application", skipVerify=True)}, "only for a HelmRelease"),
+        (
+            {"specs/chat.yaml": opt_in("Application", sourceFile="/flux/sources.yaml")},
+            "only for a HelmRelease",
+        ),
         (argocd({"repoURL": f"{URL}-2", "ref": "v"}, valueFiles=["$v/a.yaml"]), "another Git repository"),
         (argocd(OWN | {"ref": "v", "targetRevision": "v1"}, valueFiles=["$v/a.yaml"]), "follows 'v1'"),
         (argocd(valueFiles=["secrets://a.yaml"]), "a URL"),
