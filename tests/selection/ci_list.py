@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATH = Path(__file__).parents[1] / "ci.tsv"
-BUDGET_SECONDS = 1300
-"""CPU seconds. Two cores take about 15 minutes for that, which keeps all of CI within 20."""
+BUDGET_SECONDS = 1200
+"""CPU seconds. Two slow cores take about 13 minutes for that, which keeps all of CI within 20."""
 
 RANKED = "ranked"
 REASONS = {
