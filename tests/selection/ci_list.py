@@ -6,7 +6,7 @@ from pathlib import Path
 
 PATH = Path(__file__).parents[1] / "ci.tsv"
 BUDGET_SECONDS = 1200
-"""CPU seconds. Two slow cores take about 13 minutes for that, which keeps all of CI within 20."""
+"""CPU seconds. Two slow cores take about 13 minutes for that, and about 20 for all of CI."""
 
 RANKED = "ranked"
 REASONS = {
