@@ -44,6 +44,7 @@ from gitops_rollout.rollout.phases.source_spec import image_updates, replica_own
 from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
 from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
 from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
+from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 from gitops_rollout.source.lint.policy import field_of, find_field_origins, lint_document
 from gitops_rollout.source.lint.readiness import warn_of_missing_probe
 from gitops_rollout.source.lint.second_graph import warn_of_second_graph
@@ -205,6 +206,7 @@ class Side:
             kind, spec = self.source.kinds[key.kind], self.source.specs[key]
             yield from self.with_prefix(warn_of_abrupt_stop(kind, merged_policy.policy, spec))
             yield from self.with_prefix(warn_of_second_graph(self.source, key, merged_policy.policy))
+            yield from self.with_prefix(warn_of_mixed_pairs(self.source, key, merged_policy.policy))
             has_cluster = self.source.has_metrics is not None and self.source.allows_cluster_proof
             for warning in warn_of_unsafe_defaults(merged_policy.policy, has_cluster=has_cluster):
                 yield replace(warning, message=f"{workload_ref(key)}: {warning.message}")

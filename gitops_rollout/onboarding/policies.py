@@ -13,6 +13,7 @@ from gitops_rollout.onboarding.proposal.canary import (
     build_forecast,
     find_objections,
     with_probed_ports,
+    with_role_advice,
     with_stop_advice,
 )
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
@@ -127,7 +128,13 @@ def choose_policies(
         for key in filter(found.get, found):
             objections[key].append(found[key])
             remaining[key].pop(0)
-    return {key: (canaries[0], tuple(dict.fromkeys(objections[key]))) for key, canaries in remaining.items()}
+    chosen = [canaries[0] for canaries in remaining.values()]
+    if chosen and not tried:
+        source = files.read(pipeline)
+    return {
+        canary.key: (with_role_advice(source, canary, cluster), tuple(dict.fromkeys(objections[canary.key])))
+        for canary in chosen
+    }
 
 
 def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:

@@ -46,6 +46,8 @@ _PAUSE_SECONDS = 1
 """The pause after the candidate alone has failed, so that one short outage is not counted several times."""
 _SERVER_ERROR_PAUSES = 4
 """A frontend may report server errors for several seconds after it has listed a model."""
+_PREFILL_HEADER = "x-prefiller-host-port"
+"""llm-d's sidecar sends the prompt to this pod first, so the probe also tests prefill and the KV transfer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,11 +167,13 @@ def _is_out_of_time(call: Call, seconds: float) -> bool:
 
 def _route(target: Target, call: Call, proxy: PodProxy | None) -> dict[str, Any]:
     """Return the arguments of a request that decide its way to the pod."""
+    headers = {_PREFILL_HEADER: target.prefill} if target.prefill else {}
     if proxy is None:
-        return {"url": URL.build(scheme="http", host=target.address, port=target.port, path=call.api.value)}
+        url = URL.build(scheme="http", host=target.address, port=target.port, path=call.api.value)
+        return {"url": url, "headers": headers}
     return {
         "url": proxy.url(target.pod, target.port, call.api.value),
-        "headers": proxy.headers,
+        "headers": {**proxy.headers, **headers},
         "ssl": proxy.tls,
         "server_hostname": proxy.server_name,
         "proxy": proxy.http_proxy,

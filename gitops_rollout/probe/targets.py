@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.modelserving.observation.metrics import PHASE_LABEL
 from gitops_rollout.kinds.observation.ports import PodPorts, is_for_metrics
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
@@ -23,6 +24,8 @@ from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.traffic.kthena.objects import pd_group
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
+from gitops_rollout.traffic.pool_roles import Roles
+from gitops_rollout.traffic.pools import Pool
 
 
 class NoTarget(Exception):
@@ -47,6 +50,8 @@ class Target:
     """The engine's own port, if it declares only one."""
     shared_node: str = ""
     """Its node, unless the pod has whole GPUs of its own."""
+    prefill: str = ""
+    """The address and port of a prefill pod of its pool, which a picker would name to its sidecar."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +105,8 @@ class TargetFinder:
         endpoint = self.kind.endpoint(spec_text, name, observed.component)
         if pool is not None and pool.ours:
             # A prefill pod ends every request after one token.
+            if self._is_prefill(revision, observed):
+                return None
             decode = mapping(pd_group(pool.server or {}).get("decodeLabels"))
             return pool.port if _has_labels(pod, {**pool.selector, **decode}) else None
         # Without a pool of ours, call a Dynamo frontend, or else the only port of a model server.
@@ -114,6 +121,26 @@ class TargetFinder:
             return None
         main = [port for port, is_main in endpoint.ports.items() if is_main]
         return self.kind.observed.readiness_port(pod, spec_text) or (main[0] if len(main) == 1 else None)
+
+    def _is_prefill(self, revision: str, observed: ObservedPod) -> bool:
+        """Return whether a pod's role only prepares requests for the others in its pool."""
+        route = routing.published_route(self.state)
+        roles = Roles(self.kind, self.history[revision].text, self.key.name)
+        return route is not None and bool(route.pool_roles) and observed.component in roles.prefill
+
+    def _find_prefill(self, revision: str, pool: Pool) -> str:
+        for observed in self.observed:
+            pod = self.live.get(observed.name, {})
+            address = text(at(pod, "status", "podIP"))
+            if (
+                observed.state is PodState.READY
+                and _has_labels(pod, pool.selector)
+                and self._is_prefill(revision, observed)
+                and at(pod, "metadata", "labels", PHASE_LABEL) != "encode"
+                and _is_pod_address(address)
+            ):
+                return f"[{address}]:{pool.port}" if ":" in address else f"{address}:{pool.port}"
+        return ""
 
     def _target(self, revision: str, observed: ObservedPod, port: int) -> Target:
         pod, spec_text = self.live[observed.name], self.history[revision].text
@@ -151,17 +178,21 @@ class TargetFinder:
                 "declare it as a containerPort"
             )
         pool = routing.published_pool(self.kind, self.key, self.history, self.state, revision)
+        prefill = self._find_prefill(revision, pool) if pool is not None and pool.ours else ""
+        # Without a sidecar that calls prefill, only vLLM's decode pods answer.
+        is_unpaired = bool(prefill) and port in own and infer_engine([*engines]) is Engine.SGLANG
         return Target(
             observed.name,
             text(at(pod, "metadata", "uid")),
             address,
             port,
             proves_loaded=frontend_port is not None or all(map(_probes_health, engines)),
-            answers_alone=pool is None or not needs_prefill_partner(pool.server or {}),
+            answers_alone=not is_unpaired and (pool is None or not needs_prefill_partner(pool.server or {})),
             engine=infer_engine([*engines]),
             client_ports=client_ports,
             engine_port=own[0] if len(own) == 1 else 0,
             shared_node=self._find_shared_node(pod, containers),
+            prefill=prefill,
         )
 
     def _find_shared_node(self, pod: Object, containers: Sequence[Object]) -> str:

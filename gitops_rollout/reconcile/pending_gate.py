@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.source.hydrator import read_dry_commit
+from gitops_rollout.source.lint.pairing import PAIRS_MIXED
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
 from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
@@ -51,6 +52,7 @@ _REVIEWER_CODES = (
     GRAPH_RENAMED,
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
+    PAIRS_MIXED,
     POLICY_NOT_ATTACHED,
     ROUTE_BYPASSED,
     SELECTORS_UNCHECKED,

@@ -37,6 +37,7 @@ from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
+from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,7 +81,10 @@ class WorkloadPlanner:
                 published = replace(published, history=replace(published.history, claims=desired.spec.claims))
             rendered = decide(inputs, published, self._surroundings(snapshot, location, published))
             checklist = (*rendered.plan.checklist, *describe_move(snapshot.desired_state, key, rendered.plan))
-            return replace(rendered, plan=replace(rendered.plan, checklist=checklist))
+            notes, state = rendered.plan.notes, rendered.state
+            if state.offered is not None and key in snapshot.source.specs:
+                notes += tuple(warn_of_mixed_pairs(snapshot.source, key, state.accepted.parsed_policy))
+            return replace(rendered, plan=replace(rendered.plan, checklist=checklist, notes=notes))
         return self._plan_unpublished(snapshot, location, inputs, published)
 
     def _plan_unpublished(

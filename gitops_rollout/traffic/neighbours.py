@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Json, Object, at, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.kinds.observation.pod_labels import Exposure
 
 
@@ -34,6 +34,12 @@ class Neighbours:
             name: max(map(count_conditions, _list_matches(route)), default=(0, 0))
             for name, route in self.of_kind("HTTPRoute")
         }
+
+
+def backend_selector(backend: Object) -> Object:
+    """Return the labels by which a Service or an InferencePool selects pods."""
+    selector = mapping(at(backend, "spec", "selector"))
+    return mapping(selector.get("matchLabels", selector))
 
 
 def count_conditions(match: Json) -> tuple[int, int]:

@@ -1,15 +1,15 @@
 """Pools: the backends that a route sends each revision's traffic to.
 
-A pool is an InferencePool, a Service or a ModelServer that selects the pods of one revision. Every revision
-gets a new pool. A published pool's selector never changes, which Kubernetes does not enforce, and the pools
-of two revisions never select the same pod.
+A pool is an InferencePool, a Service or a ModelServer that selects the pods of one revision, in one role or
+in several. Every revision gets a new pool. A published pool's selector never changes, which Kubernetes does
+not enforce, and the pools of two revisions never select the same pod.
 
 The pods are described by an `Endpoint`. They are normally selected by the revision label that the service
 injects. For pods that predate the service, users name an existing label in `adopt.revisionLabel`.
 """
 
 import hashlib
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, text
@@ -22,6 +22,7 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import match_labels
 from gitops_rollout.traffic.metadata import with_copied
+from gitops_rollout.traffic.pool_roles import Roles
 
 INFERENCE_GROUP = "inference.networking.k8s.io"
 MAX_POOL_NAME_LENGTH = 50
@@ -125,16 +126,22 @@ def build_pool(
     if gateway.model_routing is not None:
         endpoints = selection.role_endpoints(kind, revision.text, object_name or key.name)
         return _model_server_pool(key, revision, gateway, gateway.model_routing, endpoints)
-    component = gateway.component
-    endpoint = kind.endpoint(revision.text, object_name or key.name, component)
+    roles = Roles(kind, revision.text, object_name or key.name)
+    members = roles.list_members(gateway.pool_roles) if gateway.pool_roles else [gateway.component]
+    component = (
+        gateway.component if gateway.component in members or not members else roles.choose_entry(members)
+    )
+    endpoint = kind.endpoint(revision.text, roles.object_name, component)
     if endpoint is None:
         raise NoPool(f"revision {revision.id} has no {component} that could serve requests")
     # The workload's operator creates an InferencePool for these pods itself.
     if endpoint.pool:
         return _operator_pool(revision, gateway, endpoint)
-    _require_controller_labels(revision, component, endpoint)
+    held = {role: roles.endpoints[role] for role in members if role != component}
+    selector = _select_roles(revision, gateway, {component: endpoint, **held})
+    if held:
+        selector |= _exclude_other_roles(revision, members, roles.endpoints)
     port = gateway.port or _default_port(revision, component, endpoint)
-    selector = {**endpoint.labels, **_revision_selector(revision, gateway, endpoint)}
     picker = gateway.picker
     if picker is not None:
         picker = replace(picker, name=picker.name.replace("{revision}", revision.id))
@@ -143,6 +150,44 @@ def build_pool(
     if gateway.backend is Backend.SERVICE:
         name = name.replace(".", "-")  # a graph's name may have a dot, but a Service's may not
     return Pool(name, revision.id, selector, port, gateway.backend, picker)
+
+
+def _select_roles(revision: Revision, gateway: Gateway, endpoints: Mapping[str, Endpoint]) -> dict[str, str]:
+    """Return the labels that the entry pods of these roles have in common, in this revision alone."""
+    for role, endpoint in endpoints.items():
+        _require_controller_labels(revision, role, endpoint)
+    own, *others = (
+        _revision_selector(revision, replace(gateway, component=role), endpoint)
+        for role, endpoint in endpoints.items()
+    )
+    if others and (selection.ROLE_HASH_LABEL in own or any(labels != own for labels in others)):
+        raise NoPool(
+            f"no label selects {' and '.join(sorted(endpoints))} of {revision.id} together: write strategy: "
+            "Parallel, or do one rollout by whole groups without route first"
+        )
+    return {**_common_labels([endpoint.labels for endpoint in endpoints.values()]), **own}
+
+
+def _exclude_other_roles(
+    revision: Revision, members: Sequence[str], endpoints: Mapping[str, Endpoint]
+) -> dict[str, str]:
+    """Return the labels of the members' templates that keep all other roles out of their pool."""
+    common = _common_labels([endpoints[role].template_labels for role in members])
+    needed: dict[str, str] = {}
+    for role in endpoints.keys() - members:
+        lacking = common.items() - endpoints[role].template_labels.items()
+        if not lacking:
+            raise NoPool(
+                f"no label of {revision.id} sets {' and '.join(members)} apart from {role}: give them one, "
+                "or let your InferencePool select all of them"
+            )
+        needed.update(lacking)
+    return dict(sorted(needed.items()))
+
+
+def _common_labels(label_sets: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    first, *others = label_sets
+    return {name: value for name, value in first.items() if all(other.get(name) == value for other in others)}
 
 
 def _require_controller_labels(revision: Revision, component: str, endpoint: Endpoint) -> None:
@@ -166,21 +211,9 @@ def _model_server_pool(
     server = routing.server_for(revision.id)
     if why := selection.why_unservable(server, endpoints):
         raise NoPool(f"ModelServer {routing.server_name} does not fit {revision.id}: {why}")
-    first, *others = roles = selection.serving_roles(server, endpoints)
-    for role in roles:
-        _require_controller_labels(revision, role, endpoints[role])
-    own, *other_labels = (
-        _revision_selector(revision, replace(gateway, component=role), endpoints[role]) for role in roles
-    )
-    if others and (selection.ROLE_HASH_LABEL in own or any(labels != own for labels in other_labels)):
-        raise NoPool(
-            f"no label selects {' and '.join(sorted(roles))} of {revision.id} together: write strategy: "
-            "Parallel, or do one rollout by whole groups without route first"
-        )
+    roles = selection.serving_roles(server, endpoints)
     selector = {label: text(value) for label, value in match_labels(server).items()}
-    selector |= {**endpoints[first].labels, **own}
-    if others:
-        del selector[selection.ROLE_NAME_LABEL]
+    selector |= _select_roles(revision, gateway, {role: endpoints[role] for role in roles})
     port = at(server, "workloadPort", "port")
     name = _pool_name(key, revision.id)
     return Pool(

@@ -28,6 +28,11 @@ from gitops_rollout.semantics.flux_variables import (
 )
 from gitops_rollout.traffic.gateway_api import defaults
 from gitops_rollout.traffic.gateway_api.other_routes import warn_of_exposed_rules
+from gitops_rollout.traffic.gateway_api.several_roles import (
+    pool_role_problems,
+    warn_of_narrowed_pools,
+    with_pool_roles,
+)
 from gitops_rollout.traffic.gateway_api.user_routes import copy_user_routes
 from gitops_rollout.traffic.kthena.pool_support import pool_support_problems, pool_support_warnings
 from gitops_rollout.traffic.kthena.resolve import bypass_warnings, model_route_origins, resolve_model_route
@@ -117,6 +122,8 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
     if route_input.routing.route:
         gateway, faults = copy_user_routes(route_input, gateway)
         problems = (*problems, *(invalid_policy("route", fault) for fault in faults))
+    gateway = with_pool_roles(route_input, gateway)
+    problems = (*problems, *pool_role_problems(route_input, gateway))
     # Routes without a picker template may come from an earlier release, and an upgrade must not change them.
     if profile.drains_at_zero_weight and gateway.picker is not None and gateway.picker.template is not None:
         gateway = replace(gateway, drains_at_zero_weight=True)
@@ -126,7 +133,8 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
         merged = replace(merged, warnings=(*merged.warnings, *pool_support_warnings(route_input)))
     if problems:
         return _without_route(merged, problems)
-    merged = replace(merged, warnings=(*merged.warnings, *lint_pools(route_input, gateway, profile)))
+    warnings = (*lint_pools(route_input, gateway, profile), *warn_of_narrowed_pools(route_input, gateway))
+    merged = replace(merged, warnings=(*merged.warnings, *warnings))
     if any(step.traffic and step.traffic.header for step in steps):
         merged = replace(merged, warnings=(*merged.warnings, *warn_of_exposed_rules(route_input, gateway)))
     return _with_route(

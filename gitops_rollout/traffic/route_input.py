@@ -13,6 +13,7 @@ from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.traffic.kthena.objects import RouterObjects
 from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
+from gitops_rollout.traffic.pool_roles import Roles
 
 _DEFAULT_CANARY_HEADER = Header("x-canary", "true")
 
@@ -78,7 +79,16 @@ class RouteInput:
     @property
     def component(self) -> str:
         """Return the component that serves requests, as configured or inferred, or "" if unknown."""
-        return self.routing.gateway.component or self.kind.entry_component(self.source_text)
+        component = self.routing.gateway.component or self.kind.entry_component(self.source_text)
+        if component or parse_backend(self.routing.gateway.backend) is not Backend.POOL:
+            return component
+        roles = self.roles
+        entries = set(map(roles.choose_entry, roles.list_shared(self.neighbours)))
+        return entries.pop() if len(entries) == 1 else ""
+
+    @property
+    def roles(self) -> Roles:
+        return Roles(self.kind, self.source_text, self.key.name)
 
     @property
     def generated_name(self) -> str:

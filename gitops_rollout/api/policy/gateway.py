@@ -221,6 +221,10 @@ class Gateway:
     """Whether the route matches no real request yet, so that the gateway can load its policies first."""
     services: tuple[str, ...] = ()
     """The Services that are the route. No route object is generated then, and there are no `rules`."""
+    pool_roles: Mapping[str, bool] = field(default_factory=dict)
+    """Whether each role is in the pools. Empty if they hold only `component`."""
+    names_component: bool = field(default=False, compare=False)
+    """Whether the user wrote `component`. It is not stored."""
 
     @property
     def routes(self) -> tuple["Gateway", ...]:
@@ -310,6 +314,7 @@ class Gateway:
             "lastRuleNumber": self.last_rule_number,
             "idle": self.is_idle,
             "services": [*self.services],
+            "poolRoles": {**self.pool_roles},
             "moreRoutes": [{key: route[key] for key in _ROUTE_KEYS if key in route} for route in more],
         }
         return value | {key: member for key, member in optional.items() if member}
@@ -352,6 +357,7 @@ class Gateway:
             last_rule_number=_int_or_none(fields.get("lastRuleNumber")) or 0,
             is_idle=fields.get("idle") is True,
             services=tuple(map(text, sequence(fields.get("services")))),
+            pool_roles={role: held is True for role, held in mapping(fields.get("poolRoles")).items()},
             more_routes=tuple(_Route(**_route_fields(route)) for route in more),
         )
 

@@ -103,6 +103,18 @@ def _why_single_step(controller: KthenaBehavior, *, by_role: bool, roles: int) -
     return _ONE_ROLE.format(version) if roles < 2 else ""
 
 
+def advise_on_role_updates(controller: KthenaBehavior) -> str:
+    """Name the strategy that restarts only the changed roles, and what it lacks beside Parallel."""
+    lost = "the probe, traffic weights and an abort without a reload"
+    if _why_single_step(controller, by_role=True, roles=2):
+        lost = f"steps, {lost}"
+    return (
+        f"On Kthena {controller.version}, `strategy: InPlace` with the rolloutStrategy RoleRollingUpdate "
+        f"restarts only the changed roles, and needs no extra GPUs. It gives up {lost}, and pairs old and "
+        "new pods if prefill and decode both change"
+    )
+
+
 def _why_no_parking(controller: KthenaBehavior, *, by_role: bool, assumed: bool) -> str:
     """Explain why an idle workload cannot be parked behind a partition, or return ""."""
     if by_role:

@@ -22,11 +22,13 @@ from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.guarantees import ControllerGuarantees, ControllerSetting, OrdinalScope
 from gitops_rollout.kinds.modelserving import guarantees, schema
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, KthenaBehavior
+from gitops_rollout.kinds.modelserving.guarantees import advise_on_role_updates
 from gitops_rollout.kinds.modelserving.observation import pod_labels
 from gitops_rollout.kinds.modelserving.observation.growth import RoleRecord
 from gitops_rollout.kinds.modelserving.observation.metrics import list_serving_exporters
@@ -328,6 +330,9 @@ class ModelServingKind(Kind):
         return tuple(restarts.restarts_from_respelling(old, new)) if self.controller.spelling_hashed else ()
 
 
+_ROLL_TOGETHER = "GROUPS_ROLL_TOGETHER"
+
+
 @dataclass(frozen=True, slots=True)
 class ParallelServingKind(ModelServingKind):
     """Strategy Parallel: each revision is a separate ModelServing, scaled up group by group."""
@@ -350,7 +355,20 @@ class ParallelServingKind(ModelServingKind):
 
     def impact(self, old: Spec, new: Spec) -> Impact:
         found = ModelServingKind.impact(self, old, new)
-        return replace(found, warnings=tuple(filter(self.warning_applies, found.warnings)))
+        warnings = [warning for warning in found.warnings if warning.code != _ROLL_TOGETHER]
+        changed = restarts.changed_roles(old.text, new.text)
+        reloaded = [
+            f"{role.name} ({plural(role.pods, 'pod')}, {plural(role.gpus, 'GPU')})"
+            for role in self.footprint(new, Verdict.RESTART)
+            if changed and role.pods and role.name not in changed
+        ]
+        if reloaded:
+            message = (
+                f"{' and '.join(reloaded)}: unchanged, but Parallel starts whole groups, so it loads its "
+                f"model again. {advise_on_role_updates(self.controller)}"
+            )
+            warnings.append(Problem(code=_ROLL_TOGETHER, message=message))
+        return replace(found, warnings=tuple(filter(self.warning_applies, warnings)))
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
         pods = pod_labels.role_endpoint(text, name, component)

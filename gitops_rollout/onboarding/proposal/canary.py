@@ -17,11 +17,14 @@ from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
+from gitops_rollout.kinds.modelserving.guarantees import advise_on_role_updates
+from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.onboarding.proposal import frontend, probe, steps
 from gitops_rollout.onboarding.proposal.checks import Checks, _explain_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.pickers import with_live_objects
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
 from gitops_rollout.onboarding.proposal.service_routes import (
     describe_direct_callers,
@@ -36,6 +39,7 @@ from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop, describe_missing_migration
+from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 from gitops_rollout.source.lint.readiness import describe_missing_probe
 from gitops_rollout.source.lint.second_graph import describe_conflicts, describe_dependent_planners
 from gitops_rollout.source.parsed_source import Source
@@ -325,6 +329,28 @@ def with_stop_advice(source: Source, canary: Canary, cluster: ClusterFacts | Non
         notes += [f"{warning.message}." for warning in warn_of_named_deployment(source, key)]
         claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) if cluster else {}
         notes += [f"In a rollout, {found}." for found in describe_conflicts(source, key, live_claims=claims)]
+    return replace(canary, notes=(*canary.notes, *notes))
+
+
+def with_role_advice(source: Source, canary: Canary, cluster: ClusterFacts) -> Canary:
+    """Add notes on a workload with several roles. If revisions could mix, each gate needs a merge."""
+    key = canary.key
+    if key not in source.specs:  # it does not opt in
+        return canary
+    kind, spec = source.kinds[key.kind], source.specs[key]
+    known = with_live_objects(source.passthrough.neighbours(key.namespace), cluster, key.namespace)
+    mixed = list(warn_of_mixed_pairs(source, key, source.policy(key).policy, known))
+    notes = [f"{warning.message}." for warning in mixed]
+    if mixed and (canary.automatic or canary.approves_once):
+        notes.append("Until then, each of its gates needs your approval.")
+        canary = replace(canary, automatic=False, approves_once=False)
+    if (
+        canary.is_parallel
+        and isinstance(kind, ModelServingKind)
+        and len(roles := kind.components(spec.text)) > 1
+    ):
+        advice = advise_on_role_updates(kind.controller)
+        notes.append(f"A change of one role reloads all of them ({', '.join(sorted(roles))}). {advice}.")
     return replace(canary, notes=(*canary.notes, *notes))
 
 

@@ -16,12 +16,16 @@ _STRICT_PROBE_CHECK: Object = {"preset": "probe", "maxRatio": 2, "onFailure": "R
 _API_KEY = re.compile(r"--api-key|(VLLM|SGLANG|LLAMA)_API_KEY")
 _RUNTIME_ADAPTERS = re.compile(r"\bVLLM_ALLOW_RUNTIME_LORA_UPDATING\b")
 _TLS = re.compile(r"--ssl[-_]cert-?file")
+_SIDECAR = re.compile(r"llm-d-\S*sidecar")
+"""The image of llm-d's proxy in front of decode. It uses TLS unless it is told not to."""
 
 
 def can_answer_probe(finder: RouteFinder, spec: Spec) -> bool:
     """Return whether the pods that a route selects can each answer a plain HTTP request alone."""
     servers = finder.source.passthrough.router_objects.servers
-    return not _TLS.search(json.dumps(spec.text)) and not any(
+    written = json.dumps(spec.text)
+    uses_tls = _TLS.search(written) or (_SIDECAR.search(written) and "secure-proxy=false" not in written)
+    return not uses_tls and not any(
         needs_prefill_partner(mapping(servers[name].get("spec"))) for name in finder.model_servers(spec)
     )
 

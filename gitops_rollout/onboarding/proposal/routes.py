@@ -25,6 +25,7 @@ from gitops_rollout.traffic.kthena import selection
 from gitops_rollout.traffic.kthena.objects import NamespacedName
 from gitops_rollout.traffic.neighbours import Neighbours
 from gitops_rollout.traffic.objects import route_backends
+from gitops_rollout.traffic.pool_roles import Roles
 from gitops_rollout.traffic.route_input import RouteInput
 
 WORKLOAD_HEADER = "x-workload"
@@ -109,7 +110,7 @@ class RouteFinder:
             for kind, backend_name in sorted(backends_of(list_rules(route), namespace)):
                 backend = Ref(kind, namespace, backend_name)
                 if target := self._target(spec, backend):
-                    groups.setdefault((text(target["component"]), kind), {}).setdefault(name, backend)
+                    groups.setdefault((text(target.get("component")), kind), {}).setdefault(name, backend)
         for group in groups.values():
             yield self._existing_route(spec, group)
             if len(group) > 1:
@@ -139,16 +140,19 @@ class RouteFinder:
         is_pool = backend.kind == Backend.POOL.value
         neighbours = (self._known if is_pool else self.source.passthrough.neighbours)(backend.namespace)
         kind = self.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
-        reached = []
+        reached = {}
         for component, endpoint in self._entry_points(spec).items():
             routing = RouteFields(gateway=GatewayModel.model_construct(component=component))
             route_input = RouteInput(spec.key, kind, spec.text, routing, neighbours=neighbours)
             if reaches_component(route_input, (backend.kind, backend.name)):
-                reached.append((component, endpoint))
-        if len(reached) != 1:
+                reached[component] = endpoint
+        roles = Roles(kind, spec.text, spec.key.name)
+        if len(reached) != 1 and not (reached and is_pool and roles.endpoints):
             return {}
-        ((component, endpoint),) = reached
-        fields = _backend_fields(component, endpoint)
+        component = roles.choose_entry(reached)
+        endpoint = reached[component]
+        # Each revision's pool gets all roles of this one, which each pass reads from it.
+        fields = _backend_fields(component, endpoint) if len(reached) == 1 else {}
         if is_pool:
             fields["backend"] = backend.kind
         port = pod_port(neighbours.get(backend.kind, backend.name))

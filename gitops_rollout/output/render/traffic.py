@@ -117,9 +117,8 @@ def _render_pool(context: RenderContext, state: State, pool: Pool) -> Object:
     """Render a pool with the copied fields of the published route, or of the wanted one if only that fits."""
     routes = filter(None, (routing.published_route(state), routing.wanted_route(state)))
     pool = replace(pool, selector=publishable_pool_selector(state, pool))
-    value = render_pool(
-        context.key, pool, next((route for route in routes if route.backend is pool.backend), None)
-    )
+    route = next((route for route in routes if route.backend is pool.backend), None)
+    value = render_pool(context.key, pool, route and routing.with_kept_port(state, route, pool.revision))
     spec = mapping(value["spec"])
     published = context.published_files.get(f"traffic/{pool.filename}")
     if published is None or not any(name in spec for name in _IP_FIELDS):

@@ -107,7 +107,7 @@ class EditFinder:
             yield from services.find_service_needs(transition, *edit)
         elif key.kind == Backend.POOL:
             is_replaced = _replaces_pools(self.route)
-            needs = services.find_pool_needs(transition, *edit)
+            needs = services.find_pool_needs(transition, *edit, is_replaced=is_replaced)
             yield from (need for need in needs if need.field in services.PORT_FIELDS or not is_replaced)
         elif key.kind == DESTINATION_RULE:
             yield from self._find_subset_needs(key, edit.after)

@@ -41,15 +41,32 @@ def find_service_needs(transition: Transition, before: Object, after: Object) ->
         yield Need("ports", keeping, _join_ports(ports, kept))
 
 
-def find_pool_needs(transition: Transition, before: Object, after: Object) -> Iterator[Need]:
+def find_pool_needs(
+    transition: Transition, before: Object, after: Object, *, is_replaced: bool = False
+) -> Iterator[Need]:
+    """A pool `is_replaced` if each revision gets one of its own."""
     sides = read_ports(transition, before, after)
     if sides is None:
         return
     if transition.loses_old_pods({"matchLabels": backend_selector(after)}):
         yield transition.fit_selector("selector", before, after)
-    if _has_moved(pod_port(before), pod_port(after), *sides):
-        field = "targetPorts" if at(before, "spec", "targetPorts") else "targetPortNumber"
+    field = "targetPorts" if at(before, "spec", "targetPorts") else "targetPortNumber"
+    old, new = _list_pool_ports(before), _list_pool_ports(after)
+    common: list[Json] = [{"number": port} for port in old if port in new]
+    if not common:
+        if _has_moved(pod_port(before), pod_port(after), *sides):
+            yield Need(field, Keeping.EXCLUSIVE, at(before, "spec", field))
+        return
+    # The picker takes every port of every pod for an endpoint, as data parallelism needs.
+    # A declared port proves nothing here: pods often declare more than they have ranks.
+    if is_replaced and len(common) < len(old):
         yield Need(field, Keeping.EXCLUSIVE, at(before, "spec", field))
+    elif len(common) < len(new):
+        yield Need("targetPorts", Keeping.SHARED, common)
+
+
+def _list_pool_ports(pool: Object) -> list[Json]:
+    return [at(port, "number") for port in sequence(at(pool, "spec", "targetPorts"))] or [pod_port(pool)]
 
 
 def read_ports(transition: Transition, before: Object, after: Object) -> tuple[PodPorts, PodPorts] | None:
@@ -90,7 +107,7 @@ def pair_ports(before: Object, after: Object) -> list[tuple[Object, Object]]:
 
 def _list_ports(backend: Object) -> list[Object]:
     if backend.get("kind") == "InferencePool":
-        return [{"port": pod_port(backend)}]
+        return [{"port": port} for port in _list_pool_ports(backend)]
     return [*map(mapping, sequence(at(backend, "spec", "ports")))]
 
 

@@ -13,7 +13,7 @@ and the `retiring` pools, which have lost their prune protection.
 
 from dataclasses import replace
 
-from gitops_rollout.api.policy.gateway import Gateway
+from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
@@ -23,7 +23,8 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import model_servers, route_edits, routing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
-from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, with_unique_name
+from gitops_rollout.traffic.pool_roles import Roles
+from gitops_rollout.traffic.pools import NoPool, Pool, with_unique_name
 
 
 def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -31,7 +32,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if inputs.desired.route_obstructed:  # a user's file is in the place of the route
         return builder
     builder = _accept_ungated_changes(_keep_published_port(inputs, _accept_service_route(builder)))
-    builder = _accept_server_change(_accept_adopt_change(inputs, builder))
+    builder = _accept_server_change(_accept_same_pools(inputs, builder))
     routed = builder.state.routed or Routed()
     # The name of a pool that this very commit deletes is not free for another selector yet.
     published = (builder.previous and builder.previous.routed) or routed
@@ -51,9 +52,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         if pool not in needed:
             needed.append(pool)
             is_new = pool not in (*routed.pools, *routed.retiring)
-            builder = (
-                _warn_of_undeclared_port(inputs, builder, pool, gateway.component) if is_new else builder
-            )
+            builder = _warn_of_undeclared_port(inputs, builder, pool, gateway) if is_new else builder
     names = {pool.name for pool in needed}
     unneeded = [
         _without_unused_picker(builder, pool)
@@ -173,46 +172,61 @@ def _accept_server_change(builder: PlanBuilder) -> PlanBuilder:
     return builder.note("MODEL_SERVER_KEPT", kept) if kept else builder
 
 
-def _accept_adopt_change(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Accept a changed `adopt` setting without a gate if it does not change stable's pool.
+def _accept_same_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Accept changed settings of the pools without a gate if no running revision gets another pool.
 
-    The setting only identifies pods that predate the service, so it has no effect once stable's pods have a
-    revision label.
-
-    For example, the user deletes `adopt` from the policy after the first rollout. No object would change, so
-    a gate would have nothing to approve.
+    For example, the user deletes `adopt` after the first rollout, or a new revision adds a role or a port. No
+    object would change, so a gate would have nothing to approve.
     """
-    published = routing.published_route(builder.state)
-    wanted = routing.wanted_route(builder.state)
-    routed = builder.state.routed
-    if published is None or wanted is None or routed is None or published == wanted:
+    state = builder.state
+    published, wanted = routing.published_route(state), routing.wanted_route(state)
+    if published is None or wanted is None or state.routed is None or published == wanted:
         return builder
-    if replace(published, adopt=None) != replace(wanted, adopt=None):
+    settings = replace(published, adopt=wanted.adopt)
+    if published.backend is Backend.POOL:
+        settings = replace(
+            settings,
+            component=wanted.component,
+            pool_roles=wanted.pool_roles,
+            port=wanted.port,
+            picker=wanted.picker,
+            backend_settings=wanted.backend_settings,
+        )
+    if settings != wanted:
         return builder
-    stable = builder.history[builder.state.stable]
     try:
-        name = routing.object_name(builder.state, stable.id)
-        published_pool, wanted_pool = [
-            build_pool(inputs.kind, inputs.key, stable, gateway, name) for gateway in (published, wanted)
-        ]
+        for revision in filter(None, map(builder.history.get, (state.stable, state.candidate))):
+            before, after = (
+                routing.build_revision_pool(inputs.kind, inputs.key, state, revision, gateway)
+                for gateway in (published, wanted)
+            )
+            if not before.same(after):
+                return builder
     except NoPool:
         return builder
-    same = published_pool.same(wanted_pool)
-    return builder.with_state(routed=replace(routed, terms=wanted.to_json())) if same else builder
+    return builder.with_state(routed=replace(state.routed, terms=wanted.to_json()))
 
 
 def _warn_of_undeclared_port(
-    inputs: PlanInput, builder: PlanBuilder, pool: Pool, component: str
+    inputs: PlanInput, builder: PlanBuilder, pool: Pool, gateway: Gateway
 ) -> PlanBuilder:
     """Warn if no main container declares a new pool's port. Nothing in the cluster would report that."""
-    endpoint = inputs.kind.endpoint(builder.history[pool.revision].text, inputs.key.name, component)
-    ports = endpoint.ports if endpoint is not None else {}
-    # A ModelServer's port is the user's own, and many specs declare none.
-    if ports.get(pool.port) or (pool.server is not None and not ports):
-        return builder
-    declared = ", ".join(str(port) for port, main in ports.items() if main) or "none"
-    where = "only a sidecar declares it" if pool.port in ports else f"its main container declares {declared}"
-    return builder.note("PORT_UNDECLARED", f"{pool.name} sends to port {pool.port} of {component}: {where}")
+    roles = Roles(inputs.kind, builder.history[pool.revision].text, inputs.key.name)
+    members = roles.list_members(gateway.pool_roles) if gateway.pool_roles else [gateway.component]
+    for role in members:
+        endpoint = inputs.kind.endpoint(roles.spec_text, roles.object_name, role)
+        ports = endpoint.ports if endpoint is not None else {}
+        # A ModelServer's port is the user's own, and many specs declare none.
+        if ports.get(pool.port) or (pool.server is not None and not ports):
+            continue
+        if pool.port in ports and len(members) > 1:  # a sidecar of decode calls prefill
+            continue
+        declared = ", ".join(str(port) for port, main in ports.items() if main) or "none"
+        where = (
+            "only a sidecar declares it" if pool.port in ports else f"its main container declares {declared}"
+        )
+        builder = builder.note("PORT_UNDECLARED", f"{pool.name} sends to port {pool.port} of {role}: {where}")
+    return builder
 
 
 def _needed_pools(inputs: PlanInput, builder: PlanBuilder) -> list[tuple[Gateway, str]]:

@@ -4,11 +4,11 @@ Policies attach to routes, rules and pools by name or label, and sync at another
 generated name keeps its meaning, and the fields outside `Gateway.gated` follow the source at once.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, UNGATED_RULE_FIELDS, Gateway
+from gitops_rollout.api.policy.gateway import HTTP_ROUTE, UNGATED_RULE_FIELDS, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.values import without
 from gitops_rollout.traffic.route_input import further_route_name
@@ -85,6 +85,27 @@ def adds_only_names(recorded: Gateway | None, new: Gateway | None) -> bool:
         return False
     rules = new.rules if new.model_routing else tuple(without(rule, ("name",)) for rule in new.rules)
     return replace(new, backends=(), rules=rules) == recorded
+
+
+def stays_narrow(published: Gateway | None, new: Gateway, stable_roles: Collection[str]) -> bool:
+    """Return whether `component` has narrowed the published pools, and is still written.
+
+    Stable's other roles have never had a request, so only the user's edit sends them any.
+    """
+    if published is None or published.pool_roles or not new.names_component:
+        return False
+    is_same = (published.backend, published.component) == (new.backend, new.component)
+    return is_same and sum(new.pool_roles.get(role, False) for role in stable_roles) > 1
+
+
+def keep_former_roles(recorded: Gateway, new: Gateway, source_roles: Collection[str]) -> Gateway:
+    """Remember whether the roles that the source has lost were in the pools. Older revisions have them."""
+    before = recorded.pool_roles or {recorded.component: True}
+    former = {role: is_held for role, is_held in before.items() if role not in source_roles}
+    if not former or new.backend is not Backend.POOL:
+        return new
+    present = new.pool_roles or {role: role == new.component for role in source_roles}
+    return replace(new, pool_roles={**former, **present})
 
 
 def follow_source(recorded: Gateway, new: Gateway) -> Gateway:

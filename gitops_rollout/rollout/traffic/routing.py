@@ -9,15 +9,16 @@ revisions). The published route is the one on the output branch, and the wanted 
 valid policy.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.gateway import Gateway, Traffic
+from gitops_rollout.api.json_values import Json, Object, at, sequence
+from gitops_rollout.api.policy.gateway import Backend, Gateway, Traffic
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.revision.diff import changed_keys
+from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state import live_groups
@@ -41,6 +42,7 @@ RESTORING_STEP = "(restored)"
 
 It is not a valid name for a policy's step.
 """
+_TARGET_PORTS = "targetPorts"
 
 
 def wanted_route(state: State) -> Gateway | None:
@@ -232,9 +234,30 @@ def object_name(state: State, revision: str | None) -> str:
 
 
 def with_kept_port(state: State, gateway: Gateway, revision: str) -> Gateway:
-    """Return the route's settings for a revision that serves on another port than the source's does."""
-    port = next((kept.port for kept in state.kept if kept.revision == revision and kept.port), None)
+    """Return the route's settings for a revision that serves on other ports than the source's does."""
+    fields = [kept for kept in state.kept if kept.revision == revision]
+    port = next((kept.port for kept in fields if kept.port), None)
+    listed = next((sequence(kept.value) for kept in fields if kept.field == _TARGET_PORTS), ())
+    if listed and gateway.backend is Backend.POOL:
+        gateway = _with_target_ports(gateway, listed)
     return replace(gateway, port=port) if port else gateway
+
+
+def _with_target_ports(gateway: Gateway, ports: Sequence[Json]) -> Gateway:
+    """Replace the ports that the route's settings have copied from the user's InferencePool."""
+
+    def update(settings: Object) -> Object:
+        return without(settings, (_TARGET_PORTS,)) | ({_TARGET_PORTS: [*ports]} if len(ports) > 1 else {})
+
+    picker, copied = gateway.picker, gateway.backend_settings
+    if picker is not None and picker.template is not None:
+        copied = picker.template.pool
+        picker = replace(picker, template=replace(picker.template, pool=update(copied)))
+    own: Json = {"number": gateway.port}
+    is_lost = gateway.port is None or (own in sequence(copied.get(_TARGET_PORTS)) and own not in ports)
+    first = at(ports[0], "number")
+    port = first if is_lost and isinstance(first, int) else gateway.port
+    return replace(gateway, port=port, picker=picker, backend_settings=update(gateway.backend_settings))
 
 
 def build_revision_pool(

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
+from gitops_rollout.traffic.neighbours import backend_selector as backend_selector  # noqa: PLC0414  # a released name
 from gitops_rollout.traffic.route_input import RouteInput
 
 
@@ -36,12 +37,6 @@ def pod_ports(route_input: RouteInput, reference: Object) -> Iterator[int]:
         )
     elif isinstance(port, int):
         yield port
-
-
-def backend_selector(backend: Object) -> Object:
-    """Return the labels by which a Service or an InferencePool selects pods."""
-    selector = mapping(at(backend, "spec", "selector"))
-    return mapping(selector.get("matchLabels", selector))
 
 
 def pod_port(backend: Object, service_port: Json = None) -> Json:

@@ -143,6 +143,8 @@ def _find_stable_pool(
         and {label: value for label, value in _selector(live).items() if label != HASH_LABEL} == selector
         and not is_address(live)
     ]
+    if not matching and gateway.pool_roles:  # `component` may have narrowed it
+        return _find_stable_pool(inputs, builder, own, replace(gateway, pool_roles={}), route)
     if not matching:
         raise NoPool(f"no live {pool.backend} has the selector that the source gives {stable.id}")
     live = max(matching, key=lambda other: (pool.backend.value, _name(other)) in route_backends(route))

@@ -7,6 +7,7 @@ compatible. Otherwise, deleting or shortening a policy would release the candida
 from collections.abc import Collection
 from dataclasses import replace
 
+from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import GateMode, Policy, Proof, Step
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.rollout.phases.commands.verdicts import forget_outdated_failures
@@ -28,6 +29,7 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     new = replace(
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )
+    new = replace(new, gateway=_keep_pool_roles(inputs, builder, new.gateway))
     is_unchanged = builder.state == builder.previous and replace(new, gateway=old.gateway) == old
     if is_unchanged and route_edits.adds_only_names(old.gateway, new.gateway):
         return builder  # no object would change, but the commit would rebuild an open gate
@@ -61,6 +63,18 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = builder.with_current_sizes().drop_postponement()
         builder = strategy_of(inputs.kind).apply_capacity(inputs, builder)
     return drop_unmanaged_bindings(builder)
+
+
+def _keep_pool_roles(inputs: PlanInput, builder: PlanBuilder, new: Gateway | None) -> Gateway | None:
+    """Relate the roles of the source's pool to those of the revisions that already exist."""
+    old, spec = builder.policy.gateway, inputs.desired.spec
+    stable = builder.history.get(builder.state.stable)
+    if new is None or old is None or spec is None or stable is None or not (new.pool_roles or old.pool_roles):
+        return new
+    published = routing.published_route(builder.state)
+    if route_edits.stays_narrow(published, new, inputs.kind.components(stable.text)):
+        return replace(new, pool_roles={})
+    return route_edits.keep_former_roles(old, new, inputs.kind.components(spec.text))
 
 
 def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str]) -> Policy:
