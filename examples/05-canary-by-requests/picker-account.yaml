@@ -7,7 +7,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: endpoint-picker, namespace: serving}
 rules:
-- apiGroups: ["", inference.networking.k8s.io, inference.networking.x-k8s.io]
+- apiGroups: ["", inference.networking.k8s.io, inference.networking.x-k8s.io, llm-d.ai]
   resources: [pods, inferencepools, inferenceobjectives, inferencemodelrewrites]
   verbs: [get, list, watch]
 ---

@@ -116,6 +116,10 @@ _TARGETS: Mapping[str, str] = {
     "targetSelectors": "",
     "scaleTargetRef": "Deployment",
 }
+OBJECTIVE = "InferenceObjective"
+_TARGETS_BY_KIND: Mapping[str, Mapping[str, str]] = {
+    OBJECTIVE: {"poolRefs": "InferencePool", "poolSelector": "InferencePool"},
+}
 _USES: Mapping[str, str] = {
     "caCertificateRefs": "ConfigMap",
     "certificateRefs": "Secret",
@@ -210,7 +214,7 @@ def read_references(key: ObjectKey, manifest: Object) -> Iterator[Reference]:
     tables = {
         Relation.BACKEND: {**_BACKENDS, **_BACKENDS_BY_KIND.get(key.kind, {})},
         Relation.USE: {**_USES, **_USES_BY_KIND.get(key.kind, {})},
-        Relation.TARGET: _TARGETS,
+        Relation.TARGET: {**_TARGETS, **_TARGETS_BY_KIND.get(key.kind, {})},
         Relation.OTHER: {"dependsOn": key.kind},
     }
     fields = {name: (relation, kind) for relation, table in tables.items() for name, kind in table.items()}

@@ -15,7 +15,7 @@ from pydantic import JsonValue, TypeAdapter
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.attachments.gaps import COPY_OF, TARGET_FIELDS, Gap
-from gitops_rollout.passthrough.references import Ref
+from gitops_rollout.passthrough.references import OBJECTIVE, Ref
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.semantics.canonical import canonical_bytes
 
@@ -75,6 +75,7 @@ def extend_policy(policy: Object, targets: Iterable[AddedTarget]) -> list[Object
     extended = policy
     copies: dict[str, Object] = {}
     recorded = []
+    has_limit = policy.get("kind") != OBJECTIVE  # no request would name a copy of one
     for target in ordered:
         written = _value_at(policy, target.path)
         if not written or target.entry in (written, *sequence(written)):
@@ -83,7 +84,7 @@ def extend_policy(policy: Object, targets: Iterable[AddedTarget]) -> list[Object
         entries = sequence(_value_at(extended, target.path))
         if target.entry in entries:
             continue
-        if 0 < len(entries) < _MAX_TARGETS:
+        if entries and (len(entries) < _MAX_TARGETS or not has_limit):
             extended = with_at(extended, target.path, [*entries, target.entry])
         else:
             copy = _copy_policy(policy, target, [target.entry] if entries else target.entry)

@@ -8,7 +8,7 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.attachments.successors import Successor
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.references import Reference, Relation
+from gitops_rollout.passthrough.references import OBJECTIVE, Reference, Relation
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey
@@ -60,6 +60,8 @@ def has_same_effect(index: ReferenceIndex, key: ObjectKey, other: ObjectKey) -> 
     """Return whether two policies differ only in their targets."""
     if (key.namespace, key.group, key.kind) != (other.namespace, other.group, other.kind):
         return False
+    if key.kind == OBJECTIVE:  # requests choose it by name
+        return key == other
     first = index.objects[key]
     second = index.objects[other]
     return original_name(first) == original_name(second) or _settings(first) == _settings(second)
@@ -91,8 +93,9 @@ def _find_obstacle(reference: Reference, policy: Object, successor: Successor) -
         (not is_attachment(reference), f"The service does not know what that field means. {remedy}"),
         (is_encrypted(policy), f"It is encrypted, so the service cannot edit it. {remedy}"),
         (
-            reference.origin.kind == "InferenceObjective",
-            "Requests choose it by name, so a copy would not work. Remove it, or roll out without a route",
+            reference.origin.kind == OBJECTIVE and reference.path[-1] == "poolRef",
+            "Requests choose it by name, so a copy would not work. Write poolRefs, if your picker reads "
+            "llm-d.ai/v1. Otherwise remove it, or roll out without a route",
         ),
         (
             reference.selector is not None and not reference.selects(new, successor.new_labels),

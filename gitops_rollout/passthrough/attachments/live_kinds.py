@@ -6,10 +6,11 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALERS
 from gitops_rollout.passthrough.attachments.gaps import TARGET_FIELDS
+from gitops_rollout.passthrough.references import OBJECTIVE
 
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 _POLICY_LABEL = "gateway.networking.k8s.io/policy"
-_ATTACHED_BY_TEXT = ("DestinationRule",)
+_WITH_OWN_FIELDS = ("DestinationRule", OBJECTIVE)
 _SCALING_KINDS = (*AUTOSCALERS, "VerticalPodAutoscaler", "DatadogPodAutoscaler", "Canary")
 """Their `targetRef` names a workload."""
 
@@ -34,7 +35,7 @@ def find_attaching_kinds(crds: Iterable[Object]) -> Iterator[LiveKind]:
         version = next((version for version in served if at(version, "storage")), served[-1])
         fields = _spec_fields(version)
         is_policy = (
-            kind in _ATTACHED_BY_TEXT
+            kind in _WITH_OWN_FIELDS
             or _POLICY_LABEL in mapping(at(crd, "metadata", "labels"))
             or (bool(fields.keys() & TARGET_FIELDS) if fields else kind.endswith("Policy"))
         )

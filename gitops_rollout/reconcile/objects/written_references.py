@@ -16,7 +16,7 @@ from gitops_rollout.passthrough.reference_index import (
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, is_policy_copy
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
-_MAY_ATTACH = re.compile(rb"targetRef|targetSelector|poolRef|DestinationRule")
+_MAY_ATTACH = re.compile(rb"targetRef|targetSelector|poolRef|poolSelector|DestinationRule")
 
 
 def index_written_objects(source: Source, passthrough: PassThrough) -> ReferenceIndex:

@@ -29,6 +29,7 @@ _DEFAULT_KINDS = {
     "endpointPickerRef": "Service",
     "parentRefs": "Gateway",
     "poolRef": "InferencePool",
+    "poolRefs": "InferencePool",
 }
 """The kind of a reference that names none."""
 

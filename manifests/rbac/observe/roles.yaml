@@ -89,7 +89,7 @@ rules:
 - apiGroups: [gateway.networking.k8s.io, gateway.networking.x-k8s.io]
   resources: [backendtlspolicies, backendlbpolicies, xbackendtrafficpolicies]
   verbs: [list]
-- apiGroups: [inference.networking.x-k8s.io]
+- apiGroups: [inference.networking.x-k8s.io, llm-d.ai]
   resources: [inferenceobjectives, inferencemodelrewrites, inferencemodels]
   verbs: [list]
 - apiGroups: [gateway.envoyproxy.io, aigateway.envoyproxy.io]

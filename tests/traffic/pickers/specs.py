@@ -90,6 +90,15 @@ spec:
 """
 
 
+def objective(pools, name="gold", version="v1"):
+    return f"""\
+apiVersion: llm-d.ai/{version}
+kind: InferenceObjective
+metadata: {{name: {name}, namespace: serving}}
+spec: {{priority: 10, {pools}}}
+"""
+
+
 def files(**changed):
     """Return the source, with some files replaced or added."""
     named = {
