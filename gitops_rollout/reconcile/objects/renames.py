@@ -6,9 +6,10 @@ workload's plain name, so pass-through objects that mention that name stop worki
 addresses of Services are the subject of `stranded_senders.py`.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
-from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
@@ -17,12 +18,15 @@ from gitops_rollout.kinds.deployment.manifest import KIND as DEPLOYMENT
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
+from gitops_rollout.passthrough.references import read_references
 from gitops_rollout.passthrough.selectors import SENDING_KINDS
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
 
+_Path = tuple[str | int, ...]
 _MAX_LISTED = 5
 _HANDLED_KINDS = frozenset({*SENDING_KINDS, *AUTOSCALER_VERSIONS, "ModelRoute"})
 """Senders hold the rollout, autoscalers are moved to the new object, and a ModelRoute names no workload."""
@@ -44,6 +48,9 @@ def warn_of_renames(source: Source, rendered_plans: Iterable[tuple[Kind, Rendere
         names = _retired_names(kind, key, rendered)
         # A component's name is also that of its Service, so only a reference with another kind counts here.
         untyped = names & {key.name, f"{key.name}-pool"}
+        staying = {
+            (found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace
+        }
         referrers = [
             f"{object_key.kind}/{object_key.name}"
             for object_key in sorted(source.passthrough)
@@ -51,8 +58,9 @@ def warn_of_renames(source: Source, rendered_plans: Iterable[tuple[Kind, Rendere
             and object_key.kind not in _HANDLED_KINDS
             and key.name.encode() in source.passthrough[object_key].raw
             and any(
-                name in (names if is_typed else untyped)
-                for name, is_typed in _mentions(source.passthrough[object_key].value)
+                name in (untyped if named_kind in ("", "Service") else names)
+                and (named_kind, name) not in staying
+                for named_kind, name in _mentions(object_key, source.passthrough[object_key].value)
             )
         ]
         if referrers:
@@ -73,20 +81,26 @@ def _retired_names(kind: Kind, key: WorkloadKey, rendered: RenderedPlan) -> set[
     return component_names if graph_is_shared else {key.name, f"{key.name}-pool", *component_names}
 
 
-def _mentions(value: Json) -> Iterator[tuple[str, bool]]:
-    """Yield the strings that may refer to an object, and whether they have a kind other than Service.
+def _mentions(key: ObjectKey, manifest: Object) -> Iterator[tuple[str, str]]:
+    """Yield the kind and the name of everything that an object may refer to. An unknown kind is empty."""
+    references = {found.path: found.target for found in read_references(key, manifest) if found.target.kind}
+    yield from ((target.kind, target.name) for target in references.values())
+    pool = read_pool_name(manifest) if key.kind == DEPLOYMENT else ""
+    for word in _list_words(manifest, (), references):
+        yield (Backend.POOL.value if word == pool else ""), word
 
-    Metadata and selectors hold labels, not references.
-    """
+
+def _list_words(value: Json, path: _Path, skipped: Collection[_Path]) -> Iterator[str]:
+    """Yield the strings of a value. Metadata and selectors hold labels, not references."""
+    if path in skipped:
+        return
     if isinstance(value, str):
-        yield value, False
-    if at(value, "kind") not in (None, "Service"):
-        yield text(at(value, "name")), True
-    for member in sequence(value):
-        yield from _mentions(member)
+        yield value
+    for index, member in enumerate(sequence(value)):
+        yield from _list_words(member, (*path, index), skipped)
     for field, member in mapping(value).items():
         if field != "metadata" and not field.lower().endswith("selector"):
-            yield from _mentions(member)
+            yield from _list_words(member, (*path, field), skipped)
 
 
 def _warning(key: WorkloadKey, names: set[str], referrers: list[str]) -> Problem:
