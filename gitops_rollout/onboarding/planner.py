@@ -1,5 +1,6 @@
 """Build the proposal of `init`: survey the folders, form pipelines, then choose each workload's policy."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -10,7 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
@@ -36,6 +37,7 @@ from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
+from gitops_rollout.revision.describe import list_images
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.model_servers import list_servers
@@ -423,6 +425,7 @@ class _Planner:
         if not count and any(workload.key for workload in self.left_out) and not source.problems:
             self.evidence = [evidence for evidence in self.evidence if evidence.pipeline != pipeline.name]
             self.notes.to_do += [] if is_alone else [f"Remove pipeline {pipeline.name}: it has no workload."]
+        fields = self._with_gate_group(fields, [source.specs[key] for key in chosen])
         added = placement.render([best for best, _ in chosen.values()])
         self.files = files.with_files(added)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
@@ -446,6 +449,17 @@ class _Planner:
         reasons = canary.explain_limits(finder, best, objections, self.request.frontends)
         file = placement.paths[key] if best.needs_policy else ""
         return WorkloadProposal(pipeline.name, key, best, file, reasons, live)
+
+    def _with_gate_group(self, fields: Object, specs: Sequence[Spec]) -> Object:
+        """Turn on `gateGroup` if workloads share an image, because one commit then changes them all."""
+        users = Counter(image for spec in specs for image in dict.fromkeys(list_images(spec.text)))
+        shared = [image for image, count in users.most_common() if count > 1]
+        if not shared or self.request.extends or self.request.automatic:
+            return fields
+        self.notes.assumed.append(
+            f"Several workloads use {shared[0]}. With gateGroup, those that change together share each merge."
+        )
+        return {**fields, "gateGroup": True}
 
     def _check_gate_options(self, pipeline: Pipeline) -> None:
         flags = {"--automatic": self.request.automatic, "--approve-once": self.request.approves_once}
