@@ -2,8 +2,9 @@
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
@@ -22,9 +23,9 @@ from gitops_rollout.onboarding.proposal.steps import replica_steps
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments, name_policy
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
-from gitops_rollout.passthrough.pod_selectors import read_live_selectors, read_source_selectors
+from gitops_rollout.passthrough.pod_selectors import PodSelector, read_live_selectors, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
-from gitops_rollout.passthrough.stale_selectors import forecast_stale
+from gitops_rollout.passthrough.stale_selectors import StaleSelector, forecast_stale
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.source.parsed_source import Source
 
@@ -117,9 +118,14 @@ def choose_policies(
     while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
         source = files.with_files(placement.render(tried)).read(extended)
         forecast = None if all(canary.keeps_name for canary in tried) else build_forecast(source, cluster)
-        found = {canary.key: next(find_objections(source, cluster, canary, forecast), "") for canary in tried}
+        advisor = _Advisor(source, cluster)
+        found = {
+            canary.key: next(find_objections(source, cluster, canary, forecast), "")
+            or advisor.find_hold(canary)
+            for canary in tried
+        }
         if not any(found.values()):
-            for canary in _with_selector_advice(source, cluster, _with_policy_advice(source, cluster, tried)):
+            for canary in map(advisor.advise, tried):
                 remaining[canary.key][0] = with_probed_ports(
                     source, with_stop_advice(source, canary, cluster)
                 )
@@ -141,29 +147,55 @@ def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
     return replace(pipeline, source=replace(source, paths=(*source.paths, placement.new_folder)))
 
 
-def _with_policy_advice(source: Source, cluster: ClusterFacts, canaries: Sequence[Canary]) -> list[Canary]:
-    """Add notes on the gateway policies of the routes and backends that will be replaced, and on bypasses."""
-    written = ReferenceIndex(read_source_objects(source))
-    senders = (SenderIndex(written, source), SenderIndex.of_cluster(cluster.objects))
-    advised = []
-    for canary in canaries:
-        gateway = source.policy(canary.key).policy.gateway
-        problems, extended = forecast_attachments(source, canary.key, gateway, written, cluster.policies)
+@dataclass(frozen=True)
+class _Advisor:
+    """Forecasts how the user's other objects fare under the proposed policies, which `source` includes."""
+
+    source: Source
+    cluster: ClusterFacts
+
+    def find_hold(self, canary: Canary) -> str:
+        """Describe the objects that would hold a route's take-over or the first rollout; empty if none."""
+        gateway = self.source.policy(canary.key).policy.gateway
+        problems, _ = forecast_attachments(
+            self.source, canary.key, gateway, self._written, self.cluster.policies
+        )
+        stale = self._find_stale(canary)
+        if any(selector.cuts_off for selector in stale):
+            problems += [selector.problem for selector in stale]
+        return ". ".join(problem.message for problem in problems)
+
+    def advise(self, canary: Canary) -> Canary:
+        """Add notes on gateway policies, bypasses, and selectors that would lose a renamed workload."""
+        policy = self.source.policy(canary.key).policy
+        _, extended = forecast_attachments(self.source, canary.key, policy.gateway, self._written)
         notes = [f"{name_policy(key)} will also cover the generated objects." for key in extended]
-        notes += [f"{problem.message}." for problem in problems]
-        bypasses = forecast_bypasses(source, canary.key, source.policy(canary.key).policy, *senders)
+        bypasses = forecast_bypasses(self.source, canary.key, policy, *self._senders)
         notes += [f"{bypass.message}." for bypass in bypasses]
-        advised.append(replace(canary, notes=(*canary.notes, *notes)))
-    return advised
+        notes += [f"Before its first rollout: {stale.problem.message}." for stale in self._find_stale(canary)]
+        return replace(canary, notes=(*canary.notes, *notes))
 
+    def _find_stale(self, canary: Canary) -> list[StaleSelector]:
+        return list(
+            forecast_stale(
+                self._selectors,
+                canary.key,
+                self.source,
+                self.source,
+                renames=canary.is_parallel and not canary.keeps_name,
+            )
+        )
 
-def _with_selector_advice(
-    source: Source, cluster: ClusterFacts, canaries: Sequence[Canary]
-) -> Iterator[Canary]:
-    """Add a note for each policy, budget or monitor that would lose the pods of a renamed workload."""
-    selectors = list(read_source_selectors(source))
-    selectors += [live for live in read_live_selectors(cluster.objects) if live.key not in source.passthrough]
-    for canary in canaries:
-        found = forecast_stale(selectors, canary.key, source, source, renames=canary.is_parallel)
-        notes = [f"Before its first rollout: {stale.problem.message}." for stale in found]
-        yield replace(canary, notes=(*canary.notes, *notes))
+    @cached_property
+    def _written(self) -> ReferenceIndex:
+        return ReferenceIndex(read_source_objects(self.source))
+
+    @cached_property
+    def _senders(self) -> tuple[SenderIndex, SenderIndex]:
+        return SenderIndex(self._written, self.source), SenderIndex.of_cluster(self.cluster.objects)
+
+    @cached_property
+    def _selectors(self) -> list[PodSelector]:
+        live = read_live_selectors(self.cluster.objects)
+        unwritten = (selector for selector in live if selector.key not in self.source.passthrough)
+        return [*read_source_selectors(self.source), *unwritten]

@@ -5,7 +5,7 @@ import yaml
 
 from tests.onboarding.cluster import create, namespace  # noqa: F401
 from tests.onboarding.proposals import propose
-from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING
+from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING, objective
 
 ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")
 
@@ -18,6 +18,16 @@ def test_the_existing_picker_becomes_the_template(user, routes):
     assert (gateway["backend"], gateway.get("targetPort")) == ("InferencePool", None)
     assert gateway["endpointPicker"] == {"template": "chat-epp"}
     assert "copy of the endpoint picker chat-epp" in str(workload["notes"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pools", "is_routed"), [("poolRef: {name: chat}", False), ("poolSelector: {}", True)]
+)
+def test_no_route_is_proposed_that_an_objective_would_hold(user, pools, is_routed):
+    workload = propose(user, SERVING, PICKER, PLUGINS, POOL, ROUTE, objective(pools), options=ISTIO)
+    assert ("gateway" in user.policy(workload)) == is_routed
+    assert ("InferenceObjective serving/gold refers to" in str(workload["notes"])) != is_routed
 
 
 def test_a_picker_outside_the_source_is_asked_for(user):

@@ -20,3 +20,4 @@ def test_init_names_each_selector_with_its_edit(user):
     printed = " ".join(user("init", "--kthena", "v1.0").out.split())
     assert all(f"{value['kind']} llm selects" in printed for value in objects)
     assert printed.count("replace modelserving.volcano.sh/name=chat with app=chat") == 3
+    assert not any("Parallel" in file.read_text() for file in user.checkout.glob("specs/*-rollout.yaml"))
