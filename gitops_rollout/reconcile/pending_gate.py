@@ -26,6 +26,7 @@ from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.rules.growth import NO_NEW_GROUPS
 from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
+from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.rollout.plan import Plan
@@ -205,8 +206,9 @@ def _wait_reasons(plan: Plan) -> Iterator[str]:
         yield f"{plan.closed}{until}"
     elif until:
         yield f"step {plan.state.published.step} soaks{until}"
-    if unobserved := [str(fact) for fact in plan.unproven if fact.type is not FactType.VERDICT]:
-        yield f"not seen yet: {', '.join(unobserved)}"
+    awaited = (AWAITED_FACTS[fact.type] for fact in plan.unproven if fact.type is not FactType.VERDICT)
+    if listed := ", ".join(dict.fromkeys(awaited)):
+        yield f"the next step needs {listed}"
     yield from (
         f"check {fact.subject} has not passed" for fact in plan.unproven if fact.type is FactType.VERDICT
     )
