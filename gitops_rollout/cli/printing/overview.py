@@ -65,7 +65,7 @@ def sort_lines(lines: Sequence[Line]) -> list[Line]:
 
 
 def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:
-    """Print the lines: as a table with a heading, or indented, and then with each whole cause."""
+    """Print the lines: as a table with a heading, or indented. A long cause continues on the next line."""
     if not lines:
         return
     indent = "" if as_table else _GAP
@@ -89,7 +89,7 @@ def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:
             cut_middle(cells[index], widths[heading] + spare * (heading == "WORKLOAD")).ljust(widths[heading])
             for heading, cells in columns.items()
         )
-        _show_line(line, indent, _GAP.join(cells), wraps=not as_table)
+        _show_line(line, indent, _GAP.join(cells))
 
 
 def _column_widths(columns: dict[str, list[str]], room: int, *, with_headings: bool) -> dict[str, int]:
@@ -103,10 +103,10 @@ def _column_widths(columns: dict[str, list[str]], room: int, *, with_headings: b
     return {**widths, "WORKLOAD": max((len("WORKLOAD") * with_headings, *fitting)) or len("WORKLOAD")}
 
 
-def _show_line(line: Line, indent: str, cells: str, *, wraps: bool) -> None:
+def _show_line(line: Line, indent: str, cells: str) -> None:
     mark, colour = HEALTH_MARKS[line.view.health]
     room = width() - len(indent) - 2 - len(cells) - len(_GAP)
-    first, *rest = wrap(line.text, room) if wraps else [line.text]
+    first, *rest = wrap(line.text, room)
     text, extras = cut(first, room), ""
     for extra in map(plain, filter(None, () if rest else line.extras)):
         if cell_len(f"{text}{extras}; {extra}") <= room:
