@@ -126,8 +126,16 @@ def gangs(**fields):
     return graph(FRONTEND, part("Prefill", "prefill", replicas=4), decode, name=LONG_NAME)
 
 
-def test_first_gate_starts_a_whole_gang_under_a_shorter_name(user):
-    value = gangs(minAvailable=3)
+@pytest.mark.parametrize(
+    "minimum",
+    [
+        {"minAvailable": 3},
+        {"providerOverride": {"apiVersion": "grove.io/v1alpha1", "value": {"minAvailable": 3}}},
+    ],
+    ids=["own", "override"],
+)
+def test_first_gate_starts_a_whole_gang_under_a_shorter_name(user, minimum):
+    value = gangs(**minimum)
     user.has(files(value))
     user.init("--commit", "--dynamo", "grove", *GATEWAY)
     assert "podAffinity" not in user("validate", "specs", "-o", "json").out
@@ -146,6 +154,9 @@ def test_first_gate_starts_a_whole_gang_under_a_shorter_name(user):
     decode = {found["metadata"]["name"]: found["spec"]["components"][2] for found in published}
     assert {len(name): found["replicas"] for name, found in decode.items()} == {len(LONG_NAME): 4, 28: 3}
     for name, found in decode.items():
+        assert {
+            field: found[field] for field in found.keys() & {"minAvailable", "providerOverride"}
+        } == minimum
         assert json.dumps({GRAPH_LABEL: name}) in json.dumps(found)
         assert LONG_NAME in user("status", name).out
 

@@ -94,6 +94,12 @@ class Component:
         return self.is_worker or self.is_lpx
 
     @property
+    def override_minimum(self) -> Json:
+        """The `minAvailable` in its provider override, which replaces the component's own from v1.6 on."""
+        value = at(self.as_v1beta1, "providerOverride", "value")
+        return at(value, "minAvailable") or at(value, "spec", "minAvailable")
+
+    @property
     def uses_role_templates(self) -> bool:
         """Whether its pods come from the templates of its roles, because it has none of its own."""
         return self.as_v1beta1.get("podTemplate") is None and has_role_templates(self.as_v1beta1)

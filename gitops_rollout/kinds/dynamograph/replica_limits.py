@@ -11,13 +11,10 @@ from gitops_rollout.kinds.values import read_count
 
 
 def min_replicas(controls: Object) -> Thresholds:
-    """Return the smallest count above 0 of each component that sets `minAvailable`."""
+    """Return the smallest count above 0 of each component that sets `minAvailable`, in either place."""
     components = {name: mapping(entry) for name, entry in mapping(controls.get("components")).items()}
-    return {
-        name: read_count(entry["minAvailable"], 1)
-        for name, entry in components.items()
-        if "minAvailable" in entry
-    }
+    own = {name: entry["minAvailable"] for name, entry in components.items() if "minAvailable" in entry}
+    return {name: read_count(count, 1) for name, count in (mapping(controls.get("minimums")) | own).items()}
 
 
 def keep_endpoint_pickers(manifest: Object) -> Object:

@@ -6,6 +6,8 @@ The other functions read or edit that form. Its keys are:
 - `metadata` and `restart`.
 - `components`: for each component, `replicas` (only if the source sets it), `minAvailable`, and
   `scalingAdapter` as the empty mapping that v1beta1 uses.
+- `minimums`: each component's `minAvailable` above 1 in a provider override. That is published with the
+  revision, and is repeated here only to size the steps.
 - `floor` (the user's partition per component, zeros omitted), `paused` (per component) and `releaseGroups`
   (sorted by name). These come from `spec.rollout`, which no released operator supports and which is published
   only under strategy InPlace.
@@ -28,7 +30,7 @@ from gitops_rollout.kinds.values import explicit_count, read_count, without, wit
 
 ON_DELETE = "OnDelete"
 
-_PER_COMPONENT_KEYS = ("components", "floor", "paused")
+_PER_COMPONENT_KEYS = ("components", "minimums", "floor", "paused")
 
 
 def controls_of(manifest: Object) -> Object:
@@ -40,6 +42,11 @@ def controls_of(manifest: Object) -> Object:
         "metadata": _normalize_metadata(mapping(manifest.get("metadata"))),
         "restart": _normalize_restart(graph.spec.get("restart")),
         "components": {component.name: _component_controls(component) for component in graph.components()},
+        "minimums": {
+            component.name: minimum
+            for component in graph.components()
+            if (minimum := read_count(component.override_minimum, 1)) > 1
+        },
         "floor": {
             name: floor for name, entry in entries.items() if (floor := read_count(entry.get("partition"), 0))
         },

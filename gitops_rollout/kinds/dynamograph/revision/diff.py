@@ -152,5 +152,5 @@ def _flatten_controls(controls: Object, both: set[str]) -> Iterator[tuple[str, J
             field = "partition" if key == "floor" else key
             for name in both & mapping(value).keys():
                 yield f"rollout/components[{name}]/{field}", at(value, name)
-        else:
+        elif key != "minimums":  # they are shown as changes of the revision
             yield from flatten(key, value)

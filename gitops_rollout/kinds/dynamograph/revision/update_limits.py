@@ -8,9 +8,11 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.dynamograph.constants import GROVE_STRATEGY
 from gitops_rollout.kinds.dynamograph.controllers import OperatorBehavior, possible_controllers
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.replica_limits import min_replicas
 from gitops_rollout.kinds.dynamograph.revision.controls import ON_DELETE, component_replicas
 from gitops_rollout.kinds.dynamograph.revision.impact import changed_components
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down, resolve_up
+from gitops_rollout.kinds.values import read_count
 
 _LIMIT_PREFIX = "nvidia.com/deployment-rolling-update-max-"
 _DEFAULT_LIMIT = "25%"
@@ -39,7 +41,7 @@ def count_stopped_first(
 
 def _find_limit(graph: GraphManifest, controls: Object, component: Component, mode: OperatorBehavior) -> int:
     if not mode.surges:  # Grove ignores the annotations of Deployments
-        return 0 if at(controls, "metadata", "annotations", GROVE_STRATEGY) == ON_DELETE else 1
+        return _find_grove_limit(controls, component)
     if component.is_worker and not mode.deletes_old_workers:
         return 0
     if component.multinode:  # the default of a LeaderWorkerSet
@@ -50,6 +52,15 @@ def _find_limit(graph: GraphManifest, controls: Object, component: Component, mo
     surge, unavailable = read_rolling_limits(graph, component, replicas)
     # If both are 0, the operator adds a worker, whereas a Deployment stops a pod.
     return unavailable if surge or unavailable or component.is_worker else 1
+
+
+def _find_grove_limit(controls: Object, component: Component) -> int:
+    strategy = at(controls, "metadata", "annotations", GROVE_STRATEGY)
+    if strategy == ON_DELETE:
+        return 0
+    default = min_replicas(controls).get(component.name, 1) if strategy == "Coherent" else 1
+    budget = at(component.as_v1beta1, "providerOverride", "value", "rollingUpdate", "maxUnavailable")
+    return read_count(budget, default)
 
 
 def read_rolling_limits(graph: GraphManifest, component: Component, replicas: int) -> tuple[int, int]:

@@ -28,12 +28,14 @@ def check_replica_counts(graph: GraphManifest) -> Iterator[Problem]:
             yield problem(
                 f"{component.path}.replicas", "RANGE", f"{component.as_v1beta1['replicas']} is negative"
             )
-        min_available = component.as_v1beta1.get("minAvailable")
+        field, min_available = "minAvailable", component.as_v1beta1.get("minAvailable")
+        if min_available is None:
+            field, min_available = "providerOverride.value", component.override_minimum
         if min_available is not None and read_count(min_available, 1) < 1:
-            yield schema_problem(f"{component.path}.minAvailable", "RANGE", f"{min_available} is less than 1")
+            yield schema_problem(f"{component.path}.{field}", "RANGE", f"{min_available} is less than 1")
         elif 0 < component.replicas < read_count(min_available, 1) and not _is_scaled_externally(component):
             message = f"{min_available} is more than the {component.replicas} replicas"
-            yield webhook_problem(f"{component.path}.minAvailable", "RANGE", message)
+            yield webhook_problem(f"{component.path}.{field}", "RANGE", message)
         if component.multinode:
             yield from _check_node_count(graph, component)
 

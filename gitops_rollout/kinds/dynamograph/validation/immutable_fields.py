@@ -120,7 +120,7 @@ def _check_component(old: Component, new: Component) -> Iterator[Problem]:
         yield _immutable(f"{new.feature_path('grove')}.forceScalingGroup")
     before, after = (side.as_v1beta1.get("providerOverride") for side in (old, new))
     yield from _check_provider_override(f"{new.path}.providerOverride", before, after)
-    if read_count(_override_minimum(old), 1) != read_count(_override_minimum(new), 1):
+    if read_count(old.override_minimum, 1) != read_count(new.override_minimum, 1):
         yield _immutable(f"{new.path}.providerOverride.value", "its minAvailable; ", SINCE_1_6)
     yield from _check_power_limit(old, new)
 
@@ -141,12 +141,6 @@ def _check_roles(old: Component, new: Component) -> Iterator[Problem]:
     for index, (name, override) in enumerate(after.items()):
         path = f"{new.path}.roles[{index}].providerOverride"
         yield from _check_provider_override(path, before.get(name), override)
-
-
-def _override_minimum(component: Component) -> Json:
-    """Return the `minAvailable` in a provider override, which replaces the component's own from v1.6 on."""
-    value = at(component.as_v1beta1, "providerOverride", "value")
-    return at(value, "minAvailable") or at(value, "spec", "minAvailable")
 
 
 def _scales_as_group(component: Component) -> bool:
@@ -184,7 +178,7 @@ def _check_counts(component: Component, old: Object, new: Object) -> Iterator[Pr
     if min_available is not None and read_count(min_available, 1) != read_count(after.get("minAvailable"), 1):
         # The operator would accept a move into the override, but only within one update.
         moved = "its removal would be published before the override that replaces it; "
-        yield _immutable(f"{component.path}.minAvailable", moved if _override_minimum(component) else "")
+        yield _immutable(f"{component.path}.minAvailable", moved if component.override_minimum else "")
     has_adapter = "scalingAdapter" in before or "scalingAdapter" in after
     # Removing `replicas` is allowed and hands the count to the adapter. A count that stays must not change.
     handed_over = "scalingAdapter" in after and "replicas" not in after
