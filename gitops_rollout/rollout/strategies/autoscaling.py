@@ -22,12 +22,10 @@ up to the autoscaler's maximum. A higher minimum in the source raises it, and a 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
-from gitops_rollout.kinds.values import read_count
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.model import State
@@ -63,7 +61,7 @@ def autoscaled_components(kind: Kind, history: History, state: State) -> frozens
     return frozenset(
         name
         for name in adapted & kind.components(stable.text).keys()
-        if read_count(at(controls, "components", name, "minAvailable"), 0) <= DEFAULT_REPLICAS
+        if kind.guarantees(controls).min_replicas.get(name, 0) <= DEFAULT_REPLICAS
     )
 
 
