@@ -14,6 +14,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
 from gitops_rollout.kinds.registry import exposure_of, renamed_exposure
 from gitops_rollout.kinds.rendering.injection import Injection
@@ -33,7 +34,9 @@ from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 LAST_PODS_SELECTED = "LAST_PODS_SELECTED"
 SELECTS_NEW_PODS_ONLY = "SELECTS_NEW_PODS_ONLY"
-_SELECTING_KINDS = ("Service", "InferencePool", "ModelServer", "ServiceEntry")
+_POOL_RELAY = "DynamoPoolRelay"
+"""It offers the graph that has its own name to the routers of other clusters."""
+_SELECTING_KINDS = ("Service", "InferencePool", "ModelServer", "ServiceEntry", _POOL_RELAY)
 SENDING_KINDS = frozenset({*_SELECTING_KINDS, *ROUTING_KINDS, DESTINATION_RULE})
 """The kinds that send requests to pods: by a selector, or through a Service that a controller generates."""
 _POD_OWNING_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "LeaderWorkerSet", "Pod")
@@ -87,6 +90,8 @@ def read_sender(key: ObjectKey, manifest: Object, file: str = "", document: int 
     labels = mapping(
         at(workload_selector, "labels") if key.kind == "ServiceEntry" else at(links.selector, "matchLabels")
     )
+    if key.kind == _POOL_RELAY:
+        labels = {GRAPH_LABEL: key.name}
     by_role = (mapping(at(workload_selector, "pdGroup", side)) for side in ("prefillLabels", "decodeLabels"))
     selectors = [{**labels, **role} for role in by_role if role] or [labels]
     return Sender(
@@ -228,7 +233,11 @@ def find_stranded(
         )
         if labels := next(lost, None):
             cause = f"selects {_missing_labels(labels, after.pods)}, which no pod of the new revision has"
-            yield Stranded(sender, cause, _selector_remedy(labels, before, after))
+            remedy = _selector_remedy(labels, before, after)
+            if sender.key.kind == _POOL_RELAY:
+                cause = "finds its graph by having the same name, which the new revision's graph lacks"
+                remedy = "Write `strategy: Whole`, which keeps the name, or remove it"
+            yield Stranded(sender, cause, remedy)
         elif gone := sorted(sender.backends & before.generated - after.generated):
             action = "mentions the address of" if sender.mention else "sends requests to"
             cause = f"{action} {' '.join(gone[0])}, which is deleted with the old revision"

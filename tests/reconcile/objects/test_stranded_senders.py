@@ -155,6 +155,25 @@ def test_new_graph_holds_for_the_components_that_it_replaces(world, component, n
     assert (HELD in codes(report), not world.gates()) == (is_held, is_held)
 
 
+@pytest.mark.parametrize(
+    ("name", "new", "is_held"),
+    [("chat", (NEW, OTHERS), True), ("chat", (NEW,), False), ("other", (NEW, OTHERS), False)],
+    ids=["new graph", "graph stays", "other graph"],
+)
+def test_a_relay_holds_the_rename_of_its_graph(world, name, new, is_held):
+    world.workload = WorkloadKey("serving", "DynamoGraphDeployment", "chat")
+    relay = {
+        "apiVersion": "nvidia.com/v1alpha1",
+        "kind": "DynamoPoolRelay",
+        "metadata": {"name": name, "namespace": "serving"},
+        "spec": {"clusterId": "east", "podTemplate": {"spec": {"containers": [{"name": "main"}]}}},
+    }
+    commit(world, {"policy.yaml": CONTRACT_ONE_POLICY, "chat.yaml": emit(graph(OLD)), "r.yaml": emit(relay)})
+    merge_gates(world)
+    (report,) = commit(world, {"chat.yaml": emit(graph(*new))}).workloads
+    assert ("DynamoPoolRelay chat" in report.closed, not world.gates()) == (is_held, is_held)
+
+
 def reported_codes(*words):
     result = run(*words)
     return {
