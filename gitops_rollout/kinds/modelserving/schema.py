@@ -122,7 +122,9 @@ def crd_schema() -> Schema:
 
 
 # Controls: fields that are published but create no revision.
-SPEC_CONTROLS = ("replicas", "rolloutStrategy", "recoveryPolicy", "revisionHistoryLimit")
+BOOTSTRAP = "bootstrapAccelerateStrategy"
+"""Newer than v1.1, so only the cluster's CRD or `knownFields` admits it."""
+SPEC_CONTROLS = ("replicas", "rolloutStrategy", "recoveryPolicy", "revisionHistoryLimit", BOOTSTRAP)
 TEMPLATE_CONTROLS = ("restartGracePeriodSeconds", "gangPolicy", "networkTopology")
 ROLE_CONTROLS = ("replicas", "maxUnavailable", "maxSurge", "partition")
 
@@ -143,6 +145,8 @@ EMPTY_SCHEDULER = "default-scheduler"
 """The meaning of an explicit empty schedulerName, which reaches the pod and gets Kubernetes' default."""
 
 ROLE_ROLLING_UPDATE = "RoleRollingUpdate"
+ROLE_BUDGETS = ("roleMinAvailable", "roleMaxUnavailable")
+"""The eviction budgets by role. The second is newer than v1.1."""
 HEADLESS_SERVICE = "headless-service"
 
 ENTRY_ADDRESS = "ENTRY_ADDRESS"

@@ -9,9 +9,12 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down
 from gitops_rollout.kinds.modelserving.schema import (
+    BOOTSTRAP,
     DEFAULT_MAX_UNAVAILABLE,
     DEFAULT_REPLICAS,
+    ROLE_BUDGETS,
     ROLE_ROLLING_UPDATE,
+    TEMPLATE_FIELDS,
 )
 from gitops_rollout.kinds.values import read_count, with_field, without
 
@@ -28,6 +31,8 @@ def fit_limits(manifest: Object, *, caps_unavailable: bool = False) -> Object:
         by_role = at(spec, "rolloutStrategy", "type") == ROLE_ROLLING_UPDATE
         template = _fit_gang_policy(mapping(spec["template"]), counts)
         spec["template"] = {**template, "roles": [_fit_role(role) if by_role else role for role in roles]}
+    if bootstrap := mapping(spec.get(BOOTSTRAP)):
+        spec = with_field(spec, BOOTSTRAP, _fit_bootstrap(bootstrap, roles))
     if strategy := mapping(spec.get("rolloutStrategy")):
         strategy = _fit_role_budgets(strategy, counts)
         # Without `replicas`, the count is the default that the source was validated with, or an autoscaler's.
@@ -63,11 +68,33 @@ def _fit_group_limits(strategy: Object, groups: int, *, cap: bool) -> Object:
 def _fit_role_budgets(strategy: Object, counts: Thresholds) -> Object:
     """Cap the eviction budgets of roles, and drop those of roles that only another revision has."""
     eviction = mapping(strategy.get("evictionStrategy"))
-    budgets = mapping(eviction.get("roleMinAvailable"))
+    field = next((field for field in ROLE_BUDGETS if eviction.get(field)), "")
+    budgets = mapping(eviction.get(field))
     fitted: Object = {name: _cap(budgets, name, counts[name])[name] for name in budgets if name in counts}
     if not fitted and eviction.get("protectionLevel") == "Role":
         return without(strategy, ("evictionStrategy",))  # this level needs at least one budget
-    return {**strategy, "evictionStrategy": {**eviction, "roleMinAvailable": fitted}} if budgets else strategy
+    return {**strategy, "evictionStrategy": {**eviction, field: fitted}} if budgets else strategy
+
+
+def _fit_bootstrap(bootstrap: Object, roles: list[Object]) -> Json:
+    """Drop the roles that only another revision has, or whose engine container has another name here."""
+    engines = sequence(at(bootstrap, "modelExpress", "engineContainers"))
+
+    def has_engine(template: Json) -> bool:
+        return any(
+            at(container, "name") in engines for container in sequence(at(template, "spec", "containers"))
+        )
+
+    names = [
+        role.get("name")
+        for role in roles
+        if not engines or all(has_engine(role[field]) for field in TEMPLATE_FIELDS if role.get(field))
+    ]
+    listed = sequence(bootstrap.get("roles"))
+    kept = [entry for entry in listed if (at(entry, "name") or entry) in names]
+    if len(kept) == len(listed):
+        return bootstrap
+    return {**bootstrap, "roles": kept} if kept else None
 
 
 def _fit_gang_policy(template: Object, counts: Thresholds) -> Object:

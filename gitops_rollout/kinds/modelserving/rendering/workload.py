@@ -9,9 +9,15 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, roles_of
 from gitops_rollout.kinds.modelserving.revision.controls import is_autoscaled, rolls_by_role, unit_counts
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_in, with_idle_roles
-from gitops_rollout.kinds.modelserving.schema import ROLE_ROLLING_UPDATE, SPEC_CONTROLS, TEMPLATE_FIELDS
+from gitops_rollout.kinds.modelserving.schema import (
+    BOOTSTRAP,
+    ROLE_ROLLING_UPDATE,
+    SPEC_CONTROLS,
+    TEMPLATE_FIELDS,
+)
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.rendering.metadata import label_template
+from gitops_rollout.kinds.values import without
 
 
 def render_model_serving(
@@ -40,7 +46,7 @@ def render_model_serving(
         **source_text,
         **({"metadata": controls["metadata"]} if "metadata" in controls else {}),
         "spec": {
-            **spec,
+            **without(spec, (BOOTSTRAP,)),  # earlier releases recorded it with the revision
             **overlay,
             "template": {**template, **mapping(controls.get("template")), "roles": roles},
         },

@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.kinds.chart_labels import without_version_labels
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_form, coordination_in
 from gitops_rollout.kinds.modelserving.schema import (
+    BOOTSTRAP,
     DEFAULT_PLUGIN_TYPE,
     DEFAULT_SCHEDULER,
     DEFAULT_TARGET,
@@ -177,7 +178,8 @@ def unknown_spec_fields(source: Object) -> Object:
     """Return the canonical form of the unknown fields outside the roles."""
     spec = mapping(source.get("spec"))
     parts: Object = {
-        "spec": dict(without(spec, _REVISIONED_SPEC_FIELDS)),
+        # Earlier releases recorded the bootstrap strategy with the revision.
+        "spec": dict(without(spec, (*_REVISIONED_SPEC_FIELDS, BOOTSTRAP))),
         "template": dict(without(mapping(spec.get("template")), ("roles",))),
     }
     forms = {key: canonicalize(part, UNKNOWN, type_table()).form for key, part in parts.items() if part}

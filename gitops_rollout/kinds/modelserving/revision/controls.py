@@ -2,7 +2,7 @@
 
 `controls_of` extracts them into one normal form, so that equal controls compare equal. The other functions
 read or edit that form. Its keys are `metadata`, `replicas`, `rolloutStrategy`, `recoveryPolicy`,
-`revisionHistoryLimit`, `template`, `roles` (by name) and `floor`.
+`revisionHistoryLimit`, `bootstrapAccelerateStrategy`, `template`, `roles` (by name) and `floor`.
 
 Values that equal the CRD's default are omitted. The exceptions are replicas, and values whose absence means
 different things in different Kthena versions (a role's maxUnavailable and the strategy's type). These are
@@ -24,6 +24,7 @@ from gitops_rollout.kinds.modelserving.int_or_percent import (
 from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, roles_of
 from gitops_rollout.kinds.modelserving.revision.coordination import coordination_form, coordination_in
 from gitops_rollout.kinds.modelserving.schema import (
+    BOOTSTRAP,
     DEFAULT_GRACE,
     DEFAULT_HISTORY,
     DEFAULT_MAX_UNAVAILABLE,
@@ -50,6 +51,7 @@ def controls_of(manifest: Object) -> Object:
         "rolloutStrategy": _normalize_strategy(strategy),
         "recoveryPolicy": _unless_default(spec.get("recoveryPolicy"), DEFAULT_RECOVERY),
         "revisionHistoryLimit": normalize_int_or_percent(spec.get("revisionHistoryLimit"), DEFAULT_HISTORY),
+        BOOTSTRAP: spec.get(BOOTSTRAP),
         "template": _template_controls(mapping(spec.get("template"))),
         "roles": {
             role_name(role): _role_controls(role, by_role=strategy.get("type") == ROLE_ROLLING_UPDATE)

@@ -6,7 +6,8 @@ Error codes:
     REQUIRED        an eviction strategy without its budget, or coordination without two roles
     INT_OR_PERCENT  a budget that is neither a count nor a percentage
     UNKNOWN_ROLE    a budget or the coordination names a role that does not exist or take part
-    STRATEGY        coordination without RoleRollingUpdate, circular dependencies, or unequal partitions
+    STRATEGY        coordination without RoleRollingUpdate, circular dependencies, unequal partitions, or
+                    two eviction budgets
 """
 
 from collections.abc import Iterator
@@ -25,7 +26,7 @@ from gitops_rollout.kinds.modelserving.revision.coordination import (
     coordination_in,
     dependencies_of,
 )
-from gitops_rollout.kinds.modelserving.schema import DEFAULT_REPLICAS, ROLE_ROLLING_UPDATE
+from gitops_rollout.kinds.modelserving.schema import DEFAULT_REPLICAS, ROLE_BUDGETS, ROLE_ROLLING_UPDATE
 from gitops_rollout.kinds.modelserving.validation.spec_settings import (
     ROLLING_CONFIG_PATH,
     int_or_percent_problem,
@@ -83,17 +84,22 @@ def _check_eviction_budget(manifest: ServingManifest) -> Iterator[Problem]:
     if not isinstance(eviction, dict):
         return
     level = eviction.get("protectionLevel") or "ServingGroup"
-    field = "roleMinAvailable" if level == "Role" else "minAvailable"
+    fields = ROLE_BUDGETS if level == "Role" else ("minAvailable", "maxUnavailable")
+    written = [field for field in fields if eviction.get(field) not in (None, {})]
+    field = next(iter(written), fields[0])
     path, budget = f"{EVICTION_PATH}.{field}", eviction.get(field)
-    if budget in (None, {}):
+    is_minimum = field == fields[0]  # only that is known to be limited by the replicas
+    if not written:
         yield problem(path, "REQUIRED", f"protectionLevel {level} requires this field")
+    elif len(written) > 1:
+        yield problem(path, "STRATEGY", f"write either this field or {fields[1]}")
     elif level != "Role":
-        yield from _check_budget(path, budget, _written_groups(manifest))
+        yield from _check_budget(path, budget, _written_groups(manifest) if is_minimum else None)
     else:
         replicas = _role_replicas(manifest)
-        for name, minimum in mapping(budget).items():
+        for name, count in mapping(budget).items():
             if name in replicas:
-                yield from _check_budget(f"{path}.{name}", minimum, replicas[name])
+                yield from _check_budget(f"{path}.{name}", count, replicas[name] if is_minimum else None)
             else:
                 yield problem(f"{path}.{name}", "UNKNOWN_ROLE", unknown_role_message(name, manifest))
 
