@@ -8,7 +8,8 @@ From then on, only the pod itself can keep its requests alive.
 import re
 from collections.abc import Iterator
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
@@ -18,6 +19,7 @@ from gitops_rollout.kinds.modelserving.manifest import ServingManifest
 from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, worker_count
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters, workload_ref
+from gitops_rollout.kinds.revision.model_weights import list_programs
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.steps import StepForecast
@@ -29,6 +31,13 @@ _EDIT = (
     "add `lifecycle: {preStop: {sleep: {seconds: 60}}}` to the serving container and "
     "`terminationGracePeriodSeconds: 90` to the pod, or as long as your longest answer takes"
 )
+_VLLM_EDIT = (
+    ". If your vLLM has `--shutdown-timeout=60`, use that with a sleep of 10 seconds, which frees the GPUs "
+    "after the last answer"
+)
+_SHORT_SLEEP = 15
+"""A sleep of up to this many seconds is taken to wait for the gateway, not for an answer."""
+_SLEEP_COMMAND = re.compile(r"((/bin/)?(ba)?sh -c )?(/usr)?(/bin/)?sleep (?P<seconds>\d{1,9})")
 
 
 def warn_of_abrupt_stop(kind: Kind, policy: Policy, spec: Spec) -> Iterator[Problem]:
@@ -44,14 +53,17 @@ def describe_abrupt_stop(kind: Kind, policy: Policy, spec: Spec) -> str:
         StepForecast(policy, kind.under(policy.strategy), spec)
     ):
         return ""
-    names = dict.fromkeys(
-        name for name, template, grace in _serving_templates(kind, spec) if not _waits(template, grace)
-    )
-    if not names:
+    abrupt = {
+        name: template
+        for name, template, grace in _serving_templates(kind, spec)
+        if not _waits(template, grace)
+    }
+    if not abrupt:
         return ""
+    has_vllm = any(_list_shutdown_timeouts(template) for template in abrupt.values())
     return (
-        f"steps stop pods of {' and '.join(names)} while they serve, which cuts their requests. "
-        f"With your next change, {_EDIT}"
+        f"steps stop pods of {' and '.join(abrupt)} while they serve, which cuts their requests. "
+        f"With your next change, {_EDIT}{_VLLM_EDIT if has_vllm else ''}"
     )
 
 
@@ -104,9 +116,31 @@ def _serving_templates(kind: Kind, spec: Spec) -> Iterator[tuple[str, Object, in
 
 
 def _waits(template: Object, default_grace: int) -> bool:
-    """Return whether a pod has a preStop hook, and a grace period in which its sleep can end."""
+    """Return whether a pod has a preStop hook, and the time to finish its requests during or after it."""
     grace = read_count(at(template, "spec", "terminationGracePeriodSeconds"), default_grace)
-    hooks = (
-        at(container, "lifecycle", "preStop") for container in sequence(at(template, "spec", "containers"))
-    )
-    return any(hook and grace >= read_count(at(hook, "sleep", "seconds"), 1) for hook in hooks)
+    timeout = max(_list_shutdown_timeouts(template), default=None)
+    for container in sequence(at(template, "spec", "containers")):
+        if not (hook := at(container, "lifecycle", "preStop")):
+            continue
+        sleep = _read_sleep(hook)
+        is_too_short = timeout == 0 and sleep is not None and sleep <= _SHORT_SLEEP
+        if not is_too_short and grace >= (sleep or 1) + (timeout or 0):
+            return True
+    return False
+
+
+def _read_sleep(hook: Json) -> int | None:
+    """Return the seconds of a hook that only sleeps."""
+    if found := _SLEEP_COMMAND.fullmatch(" ".join(map(text, sequence(at(hook, "exec", "command"))))):
+        return int(found["seconds"])
+    return read_count(at(hook, "sleep", "seconds"), 0) or None
+
+
+def _list_shutdown_timeouts(template: Object) -> list[int]:
+    """Return the seconds for which each vLLM server finishes its requests after SIGTERM; by default none."""
+    timeouts = []
+    for program in list_programs(at(template, "spec", "containers")):
+        seconds, *_ = (*program.values("--shutdown-timeout"), "0")
+        if program.engine is Engine.VLLM and program.shows_all_flags and re.fullmatch(r"\d{1,9}", seconds):
+            timeouts.append(int(seconds))
+    return timeouts
