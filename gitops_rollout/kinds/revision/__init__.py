@@ -5,5 +5,6 @@ that a revision needs. `controller_upgrade` has `UpgradeImpact`, the prediction 
 restarts.
 
 `client_changes` predicts the changes that clients will notice, and `model_weights` finds the values that
-choose a model's weights. `in_place_images` covers controllers that change the images of running pods.
+choose a model's weights. `shared_cache` finds an external KV cache that two revisions use.
+`in_place_images` covers controllers that change the images of running pods.
 """
