@@ -17,3 +17,5 @@ class Circumstances:
     """Why the candidate may get no load test."""
     error_limit: float = 0.01
     """The share of the load test's requests that may fail."""
+    shares_cache: bool = False
+    """Whether both revisions use one external KV cache, so that one could read the other's prompt from it."""

@@ -257,7 +257,8 @@ class _Conversation:
         spares_stable: bool = False,
     ) -> Pair:
         call = Call(request.api, request=request, question=question, is_read=True, is_skipped=spares_stable)
-        return self.send(*(replace(call, body={**body, "model": name}) for name in self._names(model)))
+        bodies = self._address(body, model, is_long=bool(request.padding))
+        return self.send(*(replace(call, body=addressed) for addressed in bodies))
 
     def list_again(self) -> Pair:
         return self.send(Call(Api.MODELS), Call(Api.MODELS))
@@ -277,11 +278,18 @@ class _Conversation:
             calls = [Call(request.api, request=request)] * 2
             if request.api is not Api.MODELS:
                 body = _build_body(request, f"{next(self.numbers)} {self.nonce}")
-                calls = [Call(request.api, {**body, "model": name}, request) for name in self._names(model)]
+                bodies = self._address(body, model, is_long=request.api.generates)
+                calls = [Call(request.api, addressed, request) for addressed in bodies]
             pair = self.send(*calls)
             if request.api is Api.MODELS:
                 self.listed[:] = pair
             yield pair
+
+    def _address(self, body: Object, model: str, *, is_long: bool) -> Iterator[Object]:
+        """Yield the body for each revision. With a shared cache, their long prompts begin differently."""
+        for number, name in enumerate(self._names(model), 1):
+            is_marked = is_long and self.circumstances.shares_cache
+            yield {**(prefix_prompt(body, f"{number}. ") if is_marked else body), "model": name}
 
     def _names(self, model: str) -> Iterator[str]:
         """Yield each revision's name for a model. A rename may be in the past, or still to come."""

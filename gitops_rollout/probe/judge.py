@@ -158,9 +158,11 @@ class _Examination:
         if not self.probe.compare_answers:
             return passed
         self.needs_overtime = True
-        comparer = AnswerComparer(
-            self.conversation, with_long_prompts=self.longest_prompt > min(_LONG_PROMPTS)
+        # Both revisions must get the very same text here, so a shared cache would hide their difference.
+        is_long = (
+            self.longest_prompt > min(_LONG_PROMPTS) and not self.conversation.circumstances.shares_cache
         )
+        comparer = AnswerComparer(self.conversation, with_long_prompts=is_long)
         return comparer.add_to(passed, self.answered)
 
     @property

@@ -20,6 +20,7 @@ from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ProbeKey
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
+from gitops_rollout.kinds.revision.shared_cache import find_shared_caches
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
 from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
@@ -257,7 +258,7 @@ class Prober:
 
 def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Target) -> Circumstances:
     state = finder.state
-    specs = (finder.history[revision].text for revision in (state.stable, state.offered) if revision)
+    specs = [finder.history[revision].text for revision in (state.stable, state.offered) if revision]
     is_repeated = bool(state.current_quiet_steps)
     return Circumstances(
         logprobs_risk="only the first run asks for them" if is_repeated else find_logprobs_risk(*specs),
@@ -266,6 +267,7 @@ def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Tar
         has_users=bool(state.published.traffic_percent),
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),
+        shares_cache=len(specs) > 1 and bool(find_shared_caches(*specs)),
     )
 
 

@@ -1,5 +1,6 @@
 """Sound but different answers ask for a merge, and never fail a candidate or harm stable."""
 
+import re
 from itertools import chain, repeat
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.probe import client
+from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.distance import PROMPTS
 from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.report.workload_status import status_of
@@ -158,3 +160,18 @@ def test_candidate_that_awaits_its_merge_serves_if_stable_goes_down(owner):
     owner.run_until(owner.gates, merging=False)
     owner.running[stable] = owner.now, owner.running[stable][1]
     assert owner.run_until(lambda: owner.served == "changed", merging=False) < 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shares_cache", [True, False])
+def test_revisions_with_one_cache_get_no_long_prompt_in_common(shares_cache):
+    engines = Engine(), Engine()
+    with serve_engine(engines[0]) as old, serve_engine(engines[1]) as new:
+        result = probe_ports((old, new), COMPARING, circumstances=Circumstances(shares_cache=shares_cache))
+    stable, candidate = (
+        {prompt[:20] for prompt in re.findall(r"'content': (.{2000})", "\n".join(map(str, engine.received)))}
+        for engine in engines
+    )
+    assert (result.answer, "short prompts only" in result.description) == (Answer.YES, shares_cache)
+    assert stable
+    assert stable.isdisjoint(candidate) == shares_cache
