@@ -18,9 +18,8 @@ from gitops_rollout.api.text.masking import mask_pair
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED, predict_client_changes
+from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys
-from gitops_rollout.kinds.revision.shared_cache import KV_CACHE_SHARED, describe_cache_conflict
 
 _MAX_KEYS = 20
 _MAX_LINES_PER_KEY = 60
@@ -32,10 +31,8 @@ def compare_specs(kind: Kind, old: Spec, new: Spec) -> Impact:
     """Return the kind's semantic diff, with its effect on clients and the changed lines of ConfigMaps."""
     impact = kind.impact(old, new)
     if impact.changes and (predicted := predict_client_changes(old.text, new.text)):
-        warnings = (Problem(code=CLIENTS_AFFECTED, message=change.description) for change in predicted)
+        warnings = (Problem(code=change.code, message=change.description) for change in predicted)
         impact = replace(impact, warnings=(*warnings, *impact.warnings))
-    if impact.changes and (conflict := describe_cache_conflict(old.text, new.text)):
-        impact = replace(impact, warnings=(Problem(code=KV_CACHE_SHARED, message=conflict), *impact.warnings))
     pairs = pair_changed_config_maps(old, new)
     added = _pair_added_config_maps(old, new, replacing={after.name for _, after in pairs})
     if not pairs and not added:

@@ -4,7 +4,7 @@ import re
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.metrics.engines import _containers
-from gitops_rollout.kinds.revision.client_changes import _read_server
+from gitops_rollout.kinds.revision.command_lines import _read_server
 
 _RISKS = (
     (

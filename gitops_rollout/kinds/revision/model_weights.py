@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
-from gitops_rollout.kinds.revision.client_changes import _read_server, _Server
+from gitops_rollout.kinds.revision.command_lines import _read_server, _Server
 
 _VARIANTS = ("--revision", "--quantization", "--hf-file")
 _SOURCES = ("-hf", "--hf-repo", "--model-id", "--model-url", "pull", "download")

@@ -18,7 +18,6 @@ from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.revision.client_changes import predict_client_changes
-from gitops_rollout.kinds.revision.shared_cache import describe_cache_conflict
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
@@ -405,10 +404,7 @@ def _start_attempt(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
 def _may_break_clients(builder: PlanBuilder, revision: Revision) -> bool:
     """Return whether a revision's flags show a breaking change that no probe of the policy declares."""
     probes = [check.probe for step in builder.policy.steps for check in step.checks if check.probe]
-    stable_text = builder.history[builder.state.stable].text
-    if describe_cache_conflict(stable_text, revision.text):
-        return True
-    changes = predict_client_changes(stable_text, revision.text)
+    changes = predict_client_changes(builder.history[builder.state.stable].text, revision.text)
     return any(not any(map(change.is_declared_in, probes)) for change in changes)
 
 
