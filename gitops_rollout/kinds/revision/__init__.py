@@ -6,5 +6,6 @@ restarts.
 
 `client_changes` predicts the changes that clients will notice, and `model_weights` finds the values that
 choose a model's weights. `shared_cache` finds an external KV cache that two revisions use.
-All three read flags through `command_lines`. `in_place_images` covers controllers that change the images of running pods.
+All three read flags through `command_lines`. `in_place_images` covers controllers that change the images
+of running pods.
 """

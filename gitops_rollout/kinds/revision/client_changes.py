@@ -12,7 +12,7 @@ from gitops_rollout.api.metrics.engines import Engine, _containers
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision.command_lines import _read_server, _Server
+from gitops_rollout.kinds.revision.command_lines import _NEED_PARSERS, _read_server, _Server
 from gitops_rollout.kinds.revision.shared_cache import KV_CACHE_SHARED, describe_cache_conflict
 
 CLIENTS_AFFECTED = "CLIENTS_AFFECTED"
