@@ -1,6 +1,5 @@
 """Build the proposal of `init`: survey the folders, form pipelines, then choose each workload's policy."""
 
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -452,12 +451,14 @@ class _Planner:
 
     def _with_gate_group(self, fields: Object, specs: Sequence[Spec]) -> Object:
         """Turn on `gateGroup` if workloads share an image, because one commit then changes them all."""
-        users = Counter(image for spec in specs for image in dict.fromkeys(list_images(spec.text)))
-        shared = [image for image, count in users.most_common() if count > 1]
-        if not shared or self.request.extends or self.request.automatic:
+        for existing in self.request.pipelines:
+            if existing.name == parse_pipeline(fields).name:  # a second run keeps the earlier choice
+                return {**fields, "gateGroup": True} if existing.gate_group else fields
+        images = [image for spec in specs for image in set(list_images(spec.text))]
+        if len(images) == len(set(images)) or self.request.automatic:
             return fields
         self.notes.assumed.append(
-            f"Several workloads use {shared[0]}. With gateGroup, those that change together share each merge."
+            "Several workloads use one image. With gateGroup, those that change together share each merge."
         )
         return {**fields, "gateGroup": True}
 

@@ -24,3 +24,11 @@ def test_a_workload_that_shares_an_image_still_rolls_out_alone(user):
     user("once")
     assert len(user.gates()) == 1
     user("gate", "approve", "chat")
+
+
+def test_a_second_run_adds_no_group_to_an_existing_pipeline(user):
+    user.has({"specs/chat.yaml": serving("chat", "vllm:1")})
+    user.init()
+    user.has({f"specs/{name}.yaml": serving(name, "vllm:1") for name in ("code", "math")})
+    user.init()
+    assert "gateGroup" not in user.pipelines[0]
