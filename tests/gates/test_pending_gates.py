@@ -9,6 +9,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from tests import gitrepo
 from tests.prepared import committed_once
 from tests.reconcile.support import specs
+from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.world import World, key, partition
 
 UNREACHABLE_FORGE = ForgeSettings("https://127.0.0.1:1", "platform/rollouts", Secret(env="PATH"))
@@ -42,6 +43,18 @@ def test_the_next_gate_is_an_empty_draft_while_the_step_soaks(soaking: World) ->
     message = gitrepo.git(soaking.output, "log", "-1", "--format=%B", soaking.gate())
     assert "- Waiting: step 1 soaks until 2026-05-01T12:30:00Z" in message
     assert changed_files(soaking, soaking.gate()) == ""
+
+
+@pytest.mark.slow
+def test_a_draft_names_what_the_cluster_must_show_in_plain_words(tmp_path) -> None:
+    world = ObservedWorld(tmp_path)
+    world.configure(forge=UNREACHABLE_FORGE)
+    world.commit({"specs/policy.yaml": specs.policy(spec="{steps: [1, 100%], proof: Cluster}")})
+    for image in ("vllm:1", "vllm:2"):
+        world.commit({"specs/chat.yaml": specs.serving(image=image, policy="steps")})
+        world.settle()
+    message = " ".join(gitrepo.git(world.output, "log", "-1", "--format=%B", world.gate()).split())
+    assert "Waiting: the next step needs the cluster to sync" in message
 
 
 def test_a_draft_is_not_rewritten_until_the_soak_ends(soaking: World) -> None:

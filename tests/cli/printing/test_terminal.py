@@ -69,6 +69,11 @@ def test_the_overview_fits_the_terminal(asked: Team, columns: int) -> None:
     assert ("ms/a-rather-long-name" in shown) == (columns >= 80)
 
 
+def test_a_narrow_overview_keeps_each_whole_cause(asked: Team) -> None:
+    shown = ESCAPES.sub("", run_on_terminal(40, "status", *asked.where))
+    assert "RANGE" in shown.partition("STATUS")[2].partition("●")[0]
+
+
 def test_terminal_gets_colours_and_a_progress_message(asked: Team, monkeypatch) -> None:
     shown = run_on_terminal(80, "status", *asked.where)
     assert "\x1b[31mspec refused: RANGE\x1b[0m" in shown
