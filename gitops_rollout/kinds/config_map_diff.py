@@ -18,7 +18,7 @@ from gitops_rollout.api.text.masking import mask_pair
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED, predict_client_changes
+from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys
 
 _MAX_KEYS = 20
@@ -31,7 +31,7 @@ def compare_specs(kind: Kind, old: Spec, new: Spec) -> Impact:
     """Return the kind's semantic diff, with its effect on clients and the changed lines of ConfigMaps."""
     impact = kind.impact(old, new)
     if impact.changes and (predicted := predict_client_changes(old.text, new.text)):
-        warnings = (Problem(code=CLIENTS_AFFECTED, message=change.description) for change in predicted)
+        warnings = (Problem(code=change.code, message=change.description) for change in predicted)
         impact = replace(impact, warnings=(*warnings, *impact.warnings))
     pairs = pair_changed_config_maps(old, new)
     added = _pair_added_config_maps(old, new, replacing={after.name for _, after in pairs})
