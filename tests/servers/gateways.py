@@ -57,6 +57,7 @@ class GatewayPlayer:
     """The pools that it rejects."""
     unready: set[str] = field(default_factory=set)
     """The pools whose endpoint picker has no ready endpoint."""
+    controller: str = CONTROLLER
 
     def tick(self) -> None:
         """Write the status of every route, and of every pool that a route refers to."""
@@ -118,7 +119,7 @@ class GatewayPlayer:
             }
             for name in ("Accepted", "ResolvedRefs")
         ]
-        parent_status = {"parentRef": parent, "controllerName": CONTROLLER, "conditions": conditions}
+        parent_status = {"parentRef": parent, "controllerName": self.controller, "conditions": conditions}
         # Like agentgateway, it sends no annotations. They stay, but lose their field manager.
         body = {"metadata": {"annotations": None}, "status": {"parents": [parent_status]}}
         answer = self.server.ask("PATCH", f"{path}/status", body, MERGE)

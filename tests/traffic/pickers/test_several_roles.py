@@ -1,5 +1,6 @@
 """Each revision's pool holds all roles and ports of the user's pool, and no pod of another revision."""
 
+import shutil
 from unittest.mock import patch
 
 import pytest
@@ -146,7 +147,7 @@ def test_a_narrowed_route_stays_with_a_warning_and_widens_without_a_restart(tmp_
     with patch("gitops_rollout.traffic.resolve.with_pool_roles", lambda _, gateway: gateway):
         world = start(tmp_path, pairs(), f"{TEMPLATE}, component: decode")
     world.commit({"README": "an unrelated commit"})
-    world.cache = tmp_path / "another cache"
+    shutil.rmtree(world.cache)  # as after an upgrade
     running = workloads(world)
     assert "POOL_NARROWED" in codes(world.poll())
     assert (selected(world), world.gates()) == ([["decode 1"]], [])

@@ -32,9 +32,12 @@ spec:
 """
 
 
-def render_chart(name: str, chart: Path, namespace: str, *values: str) -> str:
+def render_chart(
+    name: str, chart: Path, namespace: str, *values: str, values_file: Path | None = None
+) -> str:
     command = [program("helm"), "template", name, str(chart), f"--namespace={namespace}"]
     command += [f"--set={value}" for value in values]
+    command += [f"--values={values_file}"] if values_file else []
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
@@ -76,12 +79,12 @@ def serve_gateway(server: ApiServer, kubeconfig: Path, folder: Path) -> Iterator
             }
             account = ("default", "agentgateway")
             process = pod_process(server, folder / command[0].name, command, account, env=env, files=files)
-            stack.enter_context(_serving(process, listens_on))
+            stack.enter_context(serving(process, listens_on))
         yield port
 
 
 @contextmanager
-def _serving(process: Any, port: int) -> Iterator[None]:
+def serving(process: Any, port: int) -> Iterator[None]:
     process.start()
     try:
         wait_until(lambda: process.has_ended or is_listening(port))
@@ -123,14 +126,14 @@ class PickersAndEngines:
                 files={f"/etc/config/{file}": content.encode() for file, content in config.items()},
                 env={"NAMESPACE": NAMESPACE, "POD_NAME": name},
             )
-            stack.enter_context(_serving(process, ports["grpc"]))
-            started = _forward(address, container["ports"][0]["containerPort"], ports["grpc"])
+            stack.enter_context(serving(process, ports["grpc"]))
+            started = forward(address, container["ports"][0]["containerPort"], ports["grpc"])
             forwarder = asyncio.run_coroutine_threadsafe(started, self.engines.loop).result()
             stack.callback(self.engines.loop.call_soon_threadsafe, forwarder.close)
             yield
 
 
-async def _forward(address: str, port: int, target: int) -> asyncio.Server:
+async def forward(address: str, port: int, target: int, host: str = "127.0.0.1") -> asyncio.Server:
     connections = set()  # the event loop's own references to tasks are weak
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -141,7 +144,7 @@ async def _forward(address: str, port: int, target: int) -> asyncio.Server:
     async def connect(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         connections.add(asyncio.current_task())
         with closing(writer), suppress(OSError):
-            answers, requests = await asyncio.open_connection("127.0.0.1", target)
+            answers, requests = await asyncio.open_connection(host, target)
             await asyncio.gather(copy(reader, requests), copy(answers, writer))
 
     return await asyncio.start_server(connect, address, port)
