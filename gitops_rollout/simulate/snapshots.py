@@ -12,7 +12,7 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
@@ -215,6 +215,8 @@ class PassContext:
     is_suspended: bool = False
     is_only_candidate_up: bool = False
     """Whether the candidate could serve and stable could not, when the pass's observation was made."""
+    unscaled_specs: tuple[Spec, ...] = ()
+    """The old and the new spec, unless a commit has changed only their replicas."""
 
 
 @dataclass(frozen=True, slots=True)

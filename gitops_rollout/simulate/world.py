@@ -19,6 +19,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.strategy import uses_component_partitions
+from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX, rollout_steps
@@ -146,6 +147,7 @@ class World:
     """Whether the service has that permission, without which it cannot check for room."""
     has_scalers: bool = False
     """Whether a Dynamo planner, or an autoscaler under Parallel, sizes each object for `Ledger.load`."""
+    _was_scaled: bool = field(default=False, init=False)
 
     def __post_init__(self) -> None:
         self.has_scalers = self.cluster.guards_counts = any(
@@ -203,6 +205,13 @@ class World:
         state = self.source_state
         return (self.source.state(state.name, state.replicas) if state.mistake else state).desired.policy
 
+    @property
+    def unscaled_specs(self) -> tuple[Spec, ...]:
+        """Return the old and the new spec, or nothing once a commit has changed only their replicas."""
+        if self._was_scaled or self.source_state.replicas is not None:
+            return ()
+        return tuple(filter(None, (self.source.state(name).desired.spec for name in (BEFORE, AFTER))))
+
     def selected_routers(self) -> Mapping[str, str]:
         """Return the boot ID of each router that a live pool selects, by pod UID."""
         pools = self._live_pools
@@ -222,6 +231,7 @@ class World:
     def step(self, actor: str, description: str) -> WorldSnapshot:
         """Finish a step: process new commits, take a snapshot and check the invariants."""
         self.tick += 1
+        self._was_scaled = self._was_scaled or self.source_state.replicas is not None
         before = self.snapshot
         old_head, head = before.head.commit if before.head is not None else None, self.branch.head
         if head != old_head:

@@ -13,6 +13,7 @@ IMAGE = "registry.example.com/llama.cpp"
 class Application:
     tag: int = 1
     replicas: int = 1
+    gpus: int = 1
     strategy: str = ""
     port: int = 8000
     proxy: int = 0
@@ -52,7 +53,7 @@ class Application:
                 {"name": "SETTING", "valueFrom": {"configMapKeyRef": {"name": "engine", "key": "setting"}}},
             ],
             "readinessProbe": {"httpGet": {"path": "/health", "port": self.port}},
-            "resources": {"limits": {"nvidia.com/gpu": 1}},
+            "resources": {"limits": {"nvidia.com/gpu": self.gpus}},
             "volumeMounts": [{"name": "weights", "mountPath": "/models"}],
         }
         proxy = {"name": "proxy", "image": "registry.example.com/proxy:1", **listen(self.proxy)}
@@ -144,4 +145,7 @@ def draw_commit(seed):
     ):
         after = replace(after, **edit)
     accepts_downtime = before.strategy == after.strategy == "Recreate" and after.replicas == 1
+    resizing = Random(f"size {seed}")  # its own numbers, so that the other seeds keep their commits
+    if not accepts_downtime and after.replicas == before.replicas == 2 and resizing.random() < 0.5:
+        after = replace(after, **resizing.choice(({"replicas": 1, "gpus": 2}, {"replicas": 3, "gpus": 2})))
     return Commit(f"seed-{seed}", before, after, random.choice([*Decision]), accepts_downtime)

@@ -46,6 +46,7 @@ class Result:
     ours: Side
     original: set = field(default_factory=set)
     """The answers before the commit."""
+    original_endpoints: int = 0
     status: str = "Stable"
     messages: dict = field(default_factory=dict)
     """The service's latest warnings and errors, by code."""
@@ -70,6 +71,11 @@ class Result:
         takes_effect = not commit.has_revision or (plain_recovers and commit.decision is Decision.APPROVE)
         if set(ours.answers) != (set(self.plain.answers) if takes_effect else self.original):
             yield f"clients end up with {set(ours.answers)}"
+        if not takes_effect and commit.before.gpus != commit.after.gpus:
+            if len(ours.answers) != self.original_endpoints:
+                yield f"the old pods have {len(ours.answers)} endpoints, and had {self.original_endpoints}"
+        elif takes_effect and len(ours.answers) != len(self.plain.answers):
+            yield f"it ends with {len(ours.answers)} endpoints, against {len(self.plain.answers)}"
         if commit.decision is Decision.IGNORE and ours.seen != self.original:
             yield f"without an approval, clients got {ours.seen - self.original}"
         elif FAILED in ours.seen and not commit.accepts_downtime:
@@ -142,6 +148,7 @@ class Comparison:
         self._tick()
         for result in self.results:
             result.original = set(result.plain.answers)
+            result.original_endpoints = len(result.plain.answers)
             assert result.ours.seen == result.original != {FAILED}, result
 
     def _tick(self):

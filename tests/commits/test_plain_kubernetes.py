@@ -15,12 +15,16 @@ pytestmark = [pytest.mark.slow, pytest.mark.real]
 PLAIN = Application()
 PROXIED = Application(proxy=4180, has_metrics_port=True)
 GUARDED = Application(version="v1", has_headless_service=True, has_network_policy=True)
+SMALL = Application(replicas=2)
+LARGE = Application(gpus=2)
 KNOWN = [
     Commit("new-port", PLAIN, replace(PLAIN, port=8080), Decision.IGNORE),
     Commit("lost-proxy", PROXIED, replace(PROXIED, proxy=0, target=4180), Decision.APPROVE),
     Commit("recreate", PLAIN, replace(PLAIN, port=8080, strategy="Recreate"), Decision.APPROVE, True),
     Commit("all", GUARDED, replace(GUARDED, port=8080, version="v2", secret_key="new"), Decision.ABORT),
     Commit("wrong-service", PLAIN, replace(PLAIN, target=9999), Decision.IGNORE),
+    Commit("larger", SMALL, replace(LARGE, tag=2), Decision.ABORT),
+    Commit("smaller", LARGE, replace(SMALL, tag=2), Decision.IGNORE),
 ]
 DRAWN = [draw_commit((SEED or 0) + number) for number in range(200 if LONG else 0)]
 COMMITS = KNOWN + DRAWN

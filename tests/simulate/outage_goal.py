@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from fractions import Fraction
 from functools import partial
+from math import lcm
 from random import Random
 from unittest.mock import patch
 
@@ -35,6 +36,10 @@ from tests.simulate.support.random_policies import build_source, draw_policy, wi
 
 FIRST_WIDE_SEED = 100_000
 """Lower seeds draw no Deployment, Service route or everyday event, so pinned ones keep their scenarios."""
+FIRST_RESIZED_SEED = 1_000_000
+"""From here on, each commit also changes the GPUs of a replica and the count. No minutes are compared."""
+_RESIZINGS = ((4, 1), (4, 2), (2, 1), (6, 2), (3, 2), (1, 2), (1, 4), (2, 4), (2, 6), (2, 3))
+"""The replicas before and after. Both revisions need the same GPUs in all."""
 _MINUTE = timedelta(minutes=1)
 _HOURS = 60
 """Short windows and slow reviews together let one gate take eight hours."""
@@ -55,7 +60,7 @@ class Outcome:
     totals: Counter = field(default_factory=Counter)
 
 
-def draw_member(rng, name, pool, faults, load_minutes, *, is_wide):
+def draw_member(rng, name, pool, faults, load_minutes, *, is_wide, is_resized=False):
     """Return a workload whose source has just changed, and the rounds that its policy needs."""
     kind = rng.choice(("serving", "serving", "serving", "serving", "multi-node", "graph"))
     if is_wide and rng.random() < 0.4:
@@ -68,11 +73,20 @@ def draw_member(rng, name, pool, faults, load_minutes, *, is_wide):
         replicas = 1
     if "adopt" in policy or (kind == "graph" and "strategy" not in policy):
         replicas = max(2, replicas)  # one object needs two replicas to divide traffic
-    source = build_source(name, kind, replicas, policy)
+    resizing = {}
+    if is_resized:
+        is_divided = "adopt" in policy or (kind == "graph" and "strategy" not in policy)
+        needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}
+        replicas, new = rng.choice([pair for pair in _RESIZINGS if min(pair) > needs_two])
+        total = lcm(replicas, new)
+        resizing = {"gpus": (total // replicas, total // new), "new_replicas": new}
+    source = build_source(name, kind, replicas, policy, **resizing)
     member = Member(source, pool, faults, rng.getrandbits(32), load_minutes * _MINUTE)
     member.review_time = rng.choice((0, 0, 0, 10, 120)) * _MINUTE
     shown = {name: name in ("gateway", "adopt", "releaseGroups") or value for name, value in policy.items()}
     member.summary = f"{name}: {kind}, {replicas} replicas, review {member.review_time}, {json.dumps(shown)}"
+    member.summary += f", {resizing}" if resizing else ""
+    member.is_resized = is_resized
     member.rounds = Rounds(member.world.written_policy, replicas, load_minutes, 2 if kind == "graph" else 1)
     _draw_user_actions(rng, member, 3 * load_minutes + 20)
     member.is_aborted = False
@@ -154,6 +168,7 @@ def draw_fleet(seed):
             _FLEET_FAULTS if index else _FAULTS,
             load_minutes,
             is_wide=seed >= FIRST_WIDE_SEED,
+            is_resized=seed >= FIRST_RESIZED_SEED,
         )
         for index in range(rng.choice((1, 1, 1, 2, 2, 3)))
     ]
@@ -209,7 +224,9 @@ def judge(member, fleet, outcome):
         f"{found.invariant.id} at tick {found.tick}: {found.description}" for found in world.violations
     ]
     is_good = not (world.faults or world.evictions or member.is_aborted)
-    if Excuse.ROOM_TAKEN in meter.excused:
+    if member.is_resized:
+        outcome.totals["workloads resized"] += 1
+    elif Excuse.ROOM_TAKEN in meter.excused:
         outcome.totals["workloads that lost a GPU"] += 1
         least = 1 - Fraction(member.rounds.missing, member.rounds.replicas)
         if is_good and meter.lowest < least:

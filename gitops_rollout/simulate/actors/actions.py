@@ -184,6 +184,7 @@ class Actors:
             has_command=command is not None,
             is_suspended=is_readable and world.source.edits.suspend,
             is_only_candidate_up=self.observer.observed.is_only_candidate_up,
+            unscaled_specs=world.unscaled_specs,
         )
         has_pushes = service.begin_pass(world.source_state, world.now, command, observation, outside)
         world.pass_contexts.update(

@@ -271,6 +271,12 @@ INVARIANTS = (
         excuses=(Excuse.OUTDATED_STATE,),
     ),
     Invariant(
+        "counts-wait-for-their-pods",
+        "stable keeps its count when a commit changes the size and the count of the replicas",
+        commits.counts_wait_for_their_pods,
+        excuses=(Excuse.REWOUND, Excuse.OUTDATED_STATE),
+    ),
+    Invariant(
         "only-approved-revisions-are-published",
         "no revision is published without an approval",
         commits.only_approved_revisions_are_published,

@@ -10,16 +10,17 @@ counts the service's commits.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 from itertools import takewhile
 from math import ceil
 
+from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.gateway import Traffic
-from gitops_rollout.api.policy.policy import GateMode, Proof, Step
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.policy.policy import GateMode, Proof, ReplicasFrom, Step
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.external_checks import needs_header
@@ -456,6 +457,32 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
         on_candidate = after[name] - (new.partition or {}).get(name, 0)
         if after[name] > before[name] and max(0, on_candidate) > max(0, on_candidate_before):
             return f"scaled from {before[name]} to {after[name]}, {on_candidate} replicas run the candidate"
+    return ""
+
+
+def counts_wait_for_their_pods(change: CommitChange) -> str:
+    """Check that stable alone has the counts of the manifest whose replicas have its pods and GPUs."""
+    kind = change.kind
+    state = change.after.state
+    if state is None or state.candidate is not None or state.planned:
+        return ""
+    if state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER:
+        return ""
+
+    def measure(spec: Spec) -> frozenset[tuple[int, int]]:
+        parts = kind.footprint(replace(spec, controls={}), Verdict.NEW)
+        return frozenset((part.pods, part.gpus) for part in parts if part.gpus)
+
+    written = {measure(spec): spec.controls for spec in change.context.unscaled_specs}
+    for manifest in change.after.workloads if len(written) > 1 else ():
+        published = kind.observed.read(manifest.value)
+        if published is None or change.revision_of(manifest) != state.stable:
+            continue
+        for read_counts in (kind.written_counts, kind.git_owned_counts):
+            own = read_counts(written.get(measure(published), {}))
+            for name, count in read_counts(published.controls).items():
+                if count != own.get(name, count):
+                    return f"{state.stable} has {count} replicas, but {own[name]} were written for its size"
     return ""
 
 

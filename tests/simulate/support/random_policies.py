@@ -1,6 +1,7 @@
 """Workloads whose policies are drawn from all fields, so that features meet."""
 
 import json
+import re
 
 import yaml
 
@@ -115,10 +116,15 @@ def _draw_checks(rng):
     return [check | {"onFailure": rng.choice(("Hold", "Rollback"))} for check in chosen]
 
 
-def build_source(name, kind, replicas, policy):
+def sized_manifest(kind, image, replicas, gpus):
+    return re.sub(rb'(nvidia.com/gpu"?: )1', rb"\g<1>%d" % gpus, _manifest(kind, image, replicas))
+
+
+def build_source(name, kind, replicas, policy, *, gpus=(1, 1), new_replicas=None):
+    """`gpus` are those of a pod before and after the commit."""
     manifests = {
-        state: _manifest(kind, image, replicas).replace(b"chat", name.encode())
-        for state, image in ((BEFORE, "a"), (AFTER, "b"))
+        BEFORE: sized_manifest(kind, "a", replicas, gpus[0]).replace(b"chat", name.encode()),
+        AFTER: sized_manifest(kind, "b", new_replicas or replicas, gpus[1]).replace(b"chat", name.encode()),
     }
     rollout = {
         "apiVersion": "gitops-rollout.io/v1alpha1",
