@@ -10,6 +10,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases.source_spec.image_updates import describe_recorded_update
 from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact, router_only_notes
 from gitops_rollout.rollout.strategies.parallel.surge import policy_towards
 
@@ -23,11 +24,11 @@ def require_revision(published: PublishedState, name: str) -> Revision:
 
 
 def compare_revisions(kind: Kind, published: PublishedState, old: str, new: str) -> Impact:
-    """Return the semantic diff from revision `old` to `new`, at the current replica counts."""
+    """Return the semantic diff from revision `old` to `new`, each at its own replica counts."""
     state, key = published.file.state, published.file.key
     revisions = require_revision(published, old), require_revision(published, new)
     before, after = (
-        Spec(key, revision.text, state.accepted.controls, config_maps=revision.config_maps)
+        Spec(key, revision.text, controls_of(kind, state, revision.id), config_maps=revision.config_maps)
         for revision in revisions
     )
     # `under` selects the kind's variant for the strategy. `graph` is the revision's own

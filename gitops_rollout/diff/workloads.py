@@ -40,7 +40,7 @@ from gitops_rollout.passthrough.stale_selectors import forecast_stale, warn_of_e
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.desired_state import MOVED_FROM
 from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warning
-from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
+from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, resizing
 from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
 from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
 from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
@@ -399,6 +399,7 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     old, new = replace(old, controls=old_controls), replace(new, controls=controls)
     impact = compare_specs(kind, old, new)
     impact = replica_ownership.warn_of_unknown_count(kind, now.policy, controls, impact)
+    impact = resizing.warn_of_waiting_counts(kind, old, new, impact)
     impact = image_updates.describe_planned_update(kind, now.policy, old, new, impact)
     impact = parallel_impact(kind, old, new, impact, routers.components, now.policy)
     # These warnings matter when they are new, and whenever a rollout is about to begin.

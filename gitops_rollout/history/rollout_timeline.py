@@ -20,6 +20,7 @@ from gitops_rollout.rollout.state.model import RolloutFile, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import published_share
 from gitops_rollout.timeline.rows import ReplicaCount, Timeline, TimelineRow
@@ -100,7 +101,7 @@ def _phase(state: State, step_names: list[str]) -> str:
 def published_replicas(kind: Kind, state: State) -> ReplicasByRevision:
     """Return the published replica counts of stable and of the candidate, the revision being rolled out."""
     if state.candidate is None:
-        return {state.stable: dict(kind.counts(state.accepted.controls))}
+        return {state.stable: dict(stable_counts(kind, state))}
     splits = component_sizes(kind, state)
     return {
         state.stable: {name: split.stable for name, split in splits.items()},

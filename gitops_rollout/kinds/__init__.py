@@ -6,7 +6,8 @@ like). `registry` looks kinds up, `guarantees` describes controller behaviour, `
 and `values` reads manifests leniently. `chart_labels` keeps a Helm chart's version out of a revision, and
 `config_map_diff` adds the changed lines of ConfigMaps to a kind's diff. `accelerators` counts GPUs,
 `worker_counts` counts workers, and `pod_sets` lists pod templates. `autoscalers` knows which replica counts
-an autoscaler owns.
+an autoscaler owns. `replica_size` compares the replicas of two revisions, and `own_counts` stores the counts
+of revisions that differ in it.
 
 `modelserving`, `dynamograph` and `deployment` implement the protocol; `deployment` is the shortest. The first
 two have the same four sub-packages, and the packages of the same names here hold the code that the kinds

@@ -185,6 +185,10 @@ class ReplicaOwnership(Protocol):
         """Return the counts that Git owns even when an autoscaler scales the rest: the roles in a group."""
         return {}
 
+    def with_git_owned_counts(self, controls: Object, counts: Thresholds) -> Object:
+        """Return the controls with these counts set, as far as they are those of roles."""
+        return controls
+
 
 @dataclass(frozen=True, slots=True)
 class TextWithContracts:

@@ -24,7 +24,7 @@ from gitops_rollout.reconcile.rules.recovery.plan import RecoveredPlan
 from gitops_rollout.revision.describe import describe_revision
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import record_profile
-from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership
+from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, resizing
 from gitops_rollout.rollout.plan import Plan, needs_commit, stamp_plan
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.inputs import PublishedState
@@ -33,6 +33,7 @@ from gitops_rollout.rollout.state.origin import as_requested
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import folder_digest, highest_seq
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
 from gitops_rollout.rollout.strategies.parallel.surge import policy_towards
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -190,19 +191,23 @@ def revision_display_names(history: History, state: State) -> dict[str, str]:
 def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:
     """Return the semantic diff from stable to the revision offered for rollout; None if there is none.
 
-    Both sides use the current controls (replica counts and update strategy). If an earlier revision was
+    Both sides use the current controls, each with its own replica counts. If an earlier revision was
     published to all replicas at once but never confirmed, the diff starts from that one instead.
     """
-    kind, controls = kind.under(plan.state.strategy), plan.state.accepted.controls
-    controls = kind.with_counts(controls, observed_counts(controls))
+    kind = kind.under(plan.state.strategy)
     before = plan.history.get(gates.unconfirmed_candidate(kind, plan.state) or plan.state.stable)
     offered = plan.history.get(plan.state.offered)
     if before is None or offered is None:
         return None
+    old_controls, controls = (
+        kind.with_counts(own, observed_counts(own))
+        for own in (controls_of(kind, plan.state, revision.id) for revision in (before, offered))
+    )
     new = plan.history.spec(key, offered.text, controls, offered.config_maps)
-    old = plan.history.spec(key, before.text, controls, before.config_maps)
+    old = plan.history.spec(key, before.text, old_controls, before.config_maps)
     policy = plan.state.accepted.parsed_policy
     impact = replica_ownership.warn_of_unknown_count(kind, policy, controls, compare_specs(kind, old, new))
+    impact = resizing.warn_of_waiting_counts(kind, old, new, impact)
     impact = image_updates.describe_recorded_update(kind, policy, new, (before, offered), impact)
     # Under the Parallel strategy the revision gets its own object (a graph). `holds` lists its components if
     # it runs only routers.

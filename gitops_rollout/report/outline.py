@@ -15,6 +15,7 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, DeviceClaims, Spec, WorkloadKey
 from gitops_rollout.gates.text.changed_settings import describe_changed_setting
+from gitops_rollout.kinds.own_counts import revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.revision.history import History
@@ -82,7 +83,11 @@ def build_outline(
     if before is not None and before.accepted.controls != state.accepted.controls:
         old_kind, controls = kind.under(before.strategy), before.accepted.controls
         for old in filter(None, map(history.get, (before.stable, before.candidate))):
-            previous[old.id] = tuple(_outline_components(old_kind, key, old, controls, history.claims))
+            previous[old.id] = tuple(
+                _outline_components(
+                    old_kind, key, old, revision_controls(old_kind, controls, old.id), history.claims
+                )
+            )
     kind = kind.under(state.strategy)
     in_use: set[str | None] = set()
     for known in filter(None, states):
@@ -96,7 +101,15 @@ def build_outline(
             shared_value(revision.commit),
             "" if revision.id == state.stable else mask_text(subject_of(revision.commit))[:_MAX_SUBJECT],
             shared_value(
-                tuple(_outline_components(kind, key, revision, state.accepted.controls, history.claims))
+                tuple(
+                    _outline_components(
+                        kind,
+                        key,
+                        revision,
+                        revision_controls(kind, state.accepted.controls, revision.id),
+                        history.claims,
+                    )
+                )
             ),
             describe_changed_setting(revision.text, stable.text)
             if stable and revision.id != stable.id

@@ -14,6 +14,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import published_share
 
@@ -206,7 +207,7 @@ def _published_replicas(report: WorkloadReport, state: State, revision: str) -> 
     if kind is None:
         return {}
     kind = kind.under(state.strategy)
-    counts = kind.counts(state.accepted.controls)
+    counts = kind.counts(controls_of(kind, state, revision))
     sizes = component_sizes(kind, state)
     is_stable = revision == state.stable
     replicas = {}

@@ -4,7 +4,6 @@ A replica serves if it is ready and its revision gets traffic without the canary
 serving share of the scarcest component, and at most the share of the traffic that finds pods.
 """
 
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -51,7 +50,7 @@ class CapacityMeter:
                 meter = replace(self, outage=self.outage + elapsed)
         serving = _count_serving(after)
         sizes = {
-            name: min(ceil(desired * wanted), max(self.sizes.get(name, 0), serving[name]))
+            name: min(ceil(desired * wanted), max(self.sizes.get(name, 0), int(serving[name])))
             for name, desired in _desired_replicas(after).items()
         }
         shares = [Fraction(serving[name], size) for name, size in sizes.items() if size]
@@ -92,12 +91,20 @@ def is_removing_failure(snapshot: WorldSnapshot) -> bool:
     return is_rejected or not (snapshot.ledger.superseded or state.postponed)
 
 
-def _count_serving(snapshot: WorldSnapshot) -> Counter[str]:
+def _count_serving(snapshot: WorldSnapshot) -> Mapping[str, Fraction]:
     pods = [pod for pod in snapshot.pods if pod.ready]
     if snapshot.programmed_route is not None:
         routed = set(filter(snapshot.can_serve, snapshot.traffic_split.plain))
         pods = [pod for pod in pods if not routed.isdisjoint(snapshot.revisions_served_by(pod))]
-    return Counter(pod.component for pod in pods)
+    serving = snapshot.weigh(pods)
+    state = snapshot.state
+    if state is not None and state.candidate and state.accepted.parsed_policy.capacity.forbids_surge:
+        for name, count in serving.items():
+            # If neither size divides the other, some GPUs are too few for a replica until the rollout ends.
+            weight = snapshot.replica_weight(state.stable, name)
+            if 1 not in (weight.numerator, weight.denominator):
+                serving[name] = Fraction(ceil(count))
+    return serving
 
 
 def _desired_replicas(snapshot: WorldSnapshot) -> Mapping[str, int]:

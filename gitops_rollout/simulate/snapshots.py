@@ -4,10 +4,11 @@ After every step the world produces a `WorldSnapshot`: pods, traffic, live objec
 branch (`PublishedCommit`), and the earlier events that relax some invariants (`Ledger`).
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from fractions import Fraction
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object
@@ -20,6 +21,7 @@ from gitops_rollout.output.workload_folder import FolderAtCommit
 from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.simulate.cluster.gateway import POOLS, TrafficSplit, find_route
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest, ManifestCache
@@ -189,9 +191,9 @@ class Ledger:
         fewest = {name: min(count, earlier.get(name, count)) for name, count in after.items()}
         return replace(self, replicas_changed=True, fewest_replicas=fewest)
 
-    def needed_replicas(self, kind: Kind, state: State) -> Thresholds:
+    def needed_replicas(self, kind: Kind, state: State, revision: str | None = None) -> Thresholds:
         """Return the workload's size. Where a scaler sets the real counts, the true load caps it."""
-        controls = state.accepted.controls
+        controls = controls_of(kind, state, revision if kind.parallel is not None else None)
         counts = kind.counts(controls)
         if not self.load:
             return counts
@@ -324,6 +326,33 @@ class WorldSnapshot:
     @property
     def needed_replicas(self) -> Thresholds:
         return {} if self.state is None else self.ledger.needed_replicas(self.kind, self.state)
+
+    def replica_weight(self, revision: str | None, component: str | None) -> Fraction:
+        """Return how many of the workload's counted replicas one of a revision's own object stands for."""
+        state = self.state
+        if state is None or self.kind.parallel is None:
+            return Fraction(1)
+        counted, own = (
+            counts.get(component or "", counts.get(WHOLE, 0))
+            for counts in (self.kind.counts(controls_of(self.kind, state, name)) for name in (None, revision))
+        )
+        return Fraction(counted, own) if counted and own else Fraction(1)
+
+    def assured_replicas_of(self, revision: str | None) -> Thresholds:
+        """Return `assured_replicas` in a revision's own size."""
+        return {
+            name: count // self.replica_weight(revision, name)
+            for name, count in self.assured_replicas.items()
+        }
+
+    def weigh(self, pods: Iterable[Pod]) -> dict[str, Fraction]:
+        """Add up the weights of pods by component."""
+        total: dict[str, Fraction] = defaultdict(Fraction)
+        for (revision, name), count in Counter(
+            (self.revision_of(pod), pod.component) for pod in pods
+        ).items():
+            total[name] += count * self.replica_weight(revision, name)
+        return total
 
     def can_serve(self, revision: str | None) -> bool:
         """Return whether a revision has pods, and a ready one in each component that has any."""

@@ -20,12 +20,14 @@ from gitops_rollout.api.policy.gateway import Gateway as GatewaySettings
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.own_counts import read_own_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
 from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX, rollout_steps
 from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import pod_injection, published_text
+from gitops_rollout.rollout.strategies.own_sizes import controls_of, counted_revision
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes, forms_equal
 from gitops_rollout.simulate.actors.service import ROOT, SimulatedService
@@ -295,6 +297,8 @@ class World:
             return Fraction(1)
         if source.replicas == 0:
             return Fraction()
+        if read_own_counts(state.accepted.controls) and source.replicas is None:
+            return Fraction(1)  # the source's count may be that of another size
         wanted, published = (each.get("replicas") for each in (spec.controls, state.accepted.controls))
         if isinstance(wanted, int) and isinstance(published, int) and wanted < published:
             return Fraction(wanted, published)
@@ -589,8 +593,7 @@ class World:
         previous = before.state if before is not None else None
         if previous is None or previous.accepted.controls == state.accepted.controls:
             return ledger
-        counts = self.kind_of(after).counts
-        return ledger.with_scaling(counts(previous.accepted.controls), counts(state.accepted.controls))
+        return _record_scaling(ledger, self.kind_of(after), previous, state)
 
     def _take_snapshot(self, actor: str, description: str) -> WorldSnapshot:
         head = self.read_commit(self.branch.head) if self.branch.head is not None else None
@@ -676,6 +679,14 @@ def _record_merged_steps(ledger: Ledger, kind: Kind, state: State, gate: str) ->
     return replace(
         ledger, merged_steps=ledger.merged_steps | {(state.rollout_approval, name) for name in approved}
     )
+
+
+def _record_scaling(ledger: Ledger, kind: Kind, old: State, new: State) -> Ledger:
+    """The accepted counts also change when they become those of another object, which scales nothing."""
+    before, after = (kind.counts(state.accepted.controls) for state in (old, new))
+    is_other = kind.parallel is not None and counted_revision(kind, old) != counted_revision(kind, new)
+    was, now = (kind.counts(controls_of(kind, state, new.stable)) for state in (old, new))
+    return ledger if is_other and before != after and was == now else ledger.with_scaling(before, after)
 
 
 def _carry_approvals(ledger: Ledger, old: State, new: State) -> Ledger:

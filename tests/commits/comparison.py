@@ -71,11 +71,9 @@ class Result:
         takes_effect = not commit.has_revision or (plain_recovers and commit.decision is Decision.APPROVE)
         if set(ours.answers) != (set(self.plain.answers) if takes_effect else self.original):
             yield f"clients end up with {set(ours.answers)}"
-        if not takes_effect and commit.before.gpus != commit.after.gpus:
-            if len(ours.answers) != self.original_endpoints:
-                yield f"the old pods have {len(ours.answers)} endpoints, and had {self.original_endpoints}"
-        elif takes_effect and len(ours.answers) != len(self.plain.answers):
-            yield f"it ends with {len(ours.answers)} endpoints, against {len(self.plain.answers)}"
+        endpoints = len(self.plain.answers) if takes_effect else self.original_endpoints
+        if (takes_effect or commit.before.gpus != commit.after.gpus) and len(ours.answers) != endpoints:
+            yield f"it ends with {len(ours.answers)} endpoints, and not {endpoints}"
         if commit.decision is Decision.IGNORE and ours.seen != self.original:
             yield f"without an approval, clients got {ours.seen - self.original}"
         elif FAILED in ours.seen and not commit.accepts_downtime:

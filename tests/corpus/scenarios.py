@@ -5,6 +5,8 @@ The name of a function in `SCENARIOS` is the name of its folder in the corpus.
 
 from collections.abc import Callable, Mapping
 
+import yaml
+
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
@@ -206,6 +208,16 @@ def behind_services(world: World) -> None:
     merged(world, "50pct", "50pct-traffic")
 
 
+def resized(world: World) -> None:
+    """Offer half as many groups, each with a worker. Stable keeps its own count."""
+    wants(world, replicas=4)
+    spec = yaml.safe_load(serving(image="engine:2", policy="steps", replicas=2))
+    for role in spec["spec"]["template"]["roles"]:
+        role |= {"workerReplicas": 1, "workerTemplate": role["entryTemplate"]}
+    world.commit({"specs/chat.yaml": emit(spec)})
+    world.settle()
+
+
 SCENARIOS: Mapping[str, Callable[[World], None]] = {
     scenario.__name__: scenario
     for scenario in (
@@ -234,5 +246,6 @@ SCENARIOS: Mapping[str, Callable[[World], None]] = {
         half_of_the_requests,
         draining,
         behind_services,
+        resized,
     )
 }

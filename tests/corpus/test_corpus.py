@@ -37,6 +37,7 @@ REMAINING_GATES = {
     "marked_requests": ["half", "half-traffic", "all", "all-traffic", "drained", "complete"],
     "offered": ["1", "50pct", "100pct", "complete"],
     "replaced": ["50pct", "100pct", "complete"],
+    "resized": ["all", "complete"],
     "rolling_back": ["complete"],
     "stable": [],
     "taken_over": ["100pct", "complete"],

@@ -74,6 +74,7 @@ def draw_member(rng, name, pool, faults, load_minutes, *, is_wide, is_resized=Fa
     if "adopt" in policy or (kind == "graph" and "strategy" not in policy):
         replicas = max(2, replicas)  # one object needs two replicas to divide traffic
     resizing = {}
+    is_resized = is_resized and "replicasFrom" not in policy  # its count would be ignored
     if is_resized:
         is_divided = "adopt" in policy or (kind == "graph" and "strategy" not in policy)
         needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}

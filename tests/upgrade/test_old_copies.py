@@ -88,3 +88,20 @@ def test_an_old_pass_undoes_no_step_and_no_abort_and_closes_no_gate(release, run
         team.settle()
         assert team("status", "-o", "json").json["workloads"][0]["reason"] == "RollingBack"
     assert_left_alone("once")
+
+
+@pytest.mark.parametrize("release", ["813d08dd"], indirect=True)
+def test_a_resizing_that_an_old_release_began_keeps_its_gate(run_old, tmp_path):
+    team = create_team(tmp_path)
+    team.configure("name: default")
+    small = serving(replicas=4)
+    large = serving(replicas=2).replace("image: ", "args: [--tensor-parallel-size=2]\n            image: ")
+    for spec in (small, large):
+        team.commit({"chat.yaml": spec, "policy.yaml": POLICY % "strategy: Parallel, renames: Accepted"})
+        run_old(team, "once")
+    gitrepo.merge(team.output, "main", *team.gates())
+    run_old(team, "once")
+    before = gitrepo.branches(team.output)
+    assert team.gates()
+    team.settle()
+    assert gitrepo.branches(team.output) == before

@@ -14,6 +14,7 @@ from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import HttpRoute, route_of
 from gitops_rollout.rollout.transitions import required_facts
@@ -95,7 +96,7 @@ class GateContext:
 
     def footprint(self, key: WorkloadKey, revision: str) -> Sequence[ComponentImpact]:
         """Return the pods and GPUs of a recorded revision at its full size."""
-        text, controls = self.history[revision].text, self.state.accepted.controls
+        text, controls = self.history[revision].text, controls_of(self.kind, self.state, revision)
         return self.kind.footprint(self.history.spec(key, text, controls), Verdict.NEW)
 
 

@@ -14,6 +14,7 @@ from gitops_rollout.gates.text.step_phrases import (
 )
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -69,7 +70,7 @@ def stable_replicas_making_room(context: GateContext, gate: Gate) -> Thresholds:
         if sizing.is_unrouted(kind, state)
         else sizing.stable_replicas_beside
     )
-    current = {**kind.counts(state.accepted.controls), **graphs.replicas_of(state, state.stable)}
+    current = {**stable_counts(kind, state), **graphs.replicas_of(state, state.stable)}
     kept = count_kept(kind, context.history, state, gate.partition or {})
     return {name: count for name, count in kept.items() if count < current[name]}
 
@@ -77,7 +78,7 @@ def stable_replicas_making_room(context: GateContext, gate: Gate) -> Thresholds:
 def describe_stopped_pods(key: WorkloadKey, context: GateContext, stable_replicas: Thresholds) -> str:
     """Describe the pods and GPUs that stop when a Parallel rollout scales stable to `stable_replicas`."""
     kind, state = context.kind, context.state
-    counts = kind.counts(state.accepted.controls)
+    counts = stable_counts(kind, state)
     current = {**counts, **graphs.replicas_of(state, state.stable)}
     (pods_before, gpus_before), (pods_after, gpus_after) = (
         _pods_and_gpus(key, context, counts, state.stable, replicas)

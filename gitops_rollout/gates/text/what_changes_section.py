@@ -15,6 +15,7 @@ from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus, restart
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.output.render.diff_text import BLOCK_INDENT, impact_lines, value_text
 from gitops_rollout.rollout.state.gate import Gate, unconfirmed_candidate
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 
 DIFF_HEADING = "The change:"
 _MAX_DIFF_LINES = 12
@@ -74,7 +75,7 @@ def what_changes_section(key: WorkloadKey, context: GateContext, impact: Impact)
     if not interrupted or stable is None or new_revision is None:
         return _section("over the whole rollout", impact)
     specs = (
-        history.spec(key, revision.text, state.accepted.controls, revision.config_maps)
+        history.spec(key, revision.text, controls_of(context.kind, state, revision.id), revision.config_maps)
         for revision in (stable, new_revision)
     )
     from_stable = compare_specs(context.kind, *specs)

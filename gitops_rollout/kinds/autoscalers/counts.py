@@ -13,6 +13,7 @@ NEEDS_CLUSTER = (
     "pipeline's settings and write proof: Cluster, or write replicasFrom: Source"
 )
 _KEY = "observedReplicas"
+_OWN_KEY = "observedOwnReplicas"
 
 
 def observed_counts(controls: Object) -> dict[str, int]:
@@ -22,4 +23,23 @@ def observed_counts(controls: Object) -> dict[str, int]:
 
 def with_observed_counts(controls: Object, counts: Thresholds) -> Object:
     """Replace the observed counts. Without any, the controls keep no trace of them."""
-    return {**controls, _KEY: dict(counts)} if counts else without(controls, (_KEY,))
+    return {**controls, _KEY: dict(counts)} if counts else without(controls, (_KEY, _OWN_KEY))
+
+
+def with_observed_of(controls: Object, other: Object) -> Object:
+    """Return the controls with the observed counts of `other`."""
+    return {
+        **without(controls, (_KEY, _OWN_KEY)),
+        **{key: other[key] for key in (_KEY, _OWN_KEY) if key in other},
+    }
+
+
+def with_own_totals(controls: Object, revision: str, counts: Thresholds) -> Object:
+    """Record the observed counts in stable's replicas, where the others are in those of another size."""
+    return {**controls, _OWN_KEY: {revision: dict(counts)}} if counts else without(controls, (_OWN_KEY,))
+
+
+def with_own_observed_counts(controls: Object, revision: str) -> Object:
+    """Return the controls with the observed counts in a revision's own replicas."""
+    own = mapping(mapping(controls.get(_OWN_KEY)).get(revision)) if _OWN_KEY in controls else None
+    return {**controls, _KEY: {**mapping(controls.get(_KEY)), **own}} if own else controls

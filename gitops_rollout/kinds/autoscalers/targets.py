@@ -49,6 +49,10 @@ class Target:
     maximum: int | None
 
     @property
+    def field(self) -> str:
+        return ".".join(map(str, self.path))
+
+    @property
     def section(self) -> Path:
         """Return the path of the mapping that holds this target's replica limits and metrics."""
         return self.path[:-2] if "target" in self.path else self.path[:-1]
@@ -118,6 +122,14 @@ def with_minimum(autoscaler: Object, target: Target, replicas: int) -> Object:
     # KEDA goes down to `idleReplicaCount` whatever the minimum is.
     section = without(section_of(autoscaler, target), ("idleReplicaCount",))
     return with_section(autoscaler, target, {**section, low: min(replicas, target.maximum or replicas)})
+
+
+def with_limits(autoscaler: Object, target: Target, minimum: int, maximum: int) -> Object:
+    """Replace a target's limits. A HorizontalPodAutoscaler without a minimum is read as having 0."""
+    low, high = _limit_fields(text(autoscaler.get("kind")))
+    section = {**section_of(autoscaler, target), low: minimum, high: maximum}
+    is_default = not minimum and autoscaler.get("kind") == HPA
+    return with_section(autoscaler, target, without(section, (low,)) if is_default else section)
 
 
 def with_source_spec(rewritten: Object, original: Object) -> Object:

@@ -251,6 +251,9 @@ class ModelServingKind(Kind):
     def git_owned_counts(self, controls: Object) -> Thresholds:
         return _controls.explicit_role_counts(controls)
 
+    def with_git_owned_counts(self, controls: Object, counts: Thresholds) -> Object:
+        return _controls.with_role_counts(controls, counts)
+
     def retain(self, old: Object, new: Object, components: Collection[str]) -> Object:
         return _controls.retain_removed_roles(old, new, components)
 

@@ -40,12 +40,11 @@ from gitops_rollout.rollout.state.model import Approval, Fence, Graph, RolloutFi
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
-from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies import graphs, own_sizes
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.planned_counts import apply_to_controls
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic.routing import RESTORING_STEP
 
 
 def render_router_policy(state: State) -> dict[str, bytes]:
@@ -260,7 +259,9 @@ def _render_workload_objects(
 
 def _render_object(context: RenderContext, state: State, history: History, graph: Graph) -> Object | None:
     """Render one workload object; None if its revision cannot be read."""
-    kind, controls = context.kind, state.accepted.controls
+    kind = context.kind
+    state = own_sizes.with_current_counts(kind, state)  # a gate's commit has the next counts already
+    controls = state.accepted.controls
     planned = state.planned.get(graph.name, {})
     if not strategy_traits(kind).object_per_revision:
         # Both revisions share one object, and a partition divides the replicas between them.
@@ -309,16 +310,8 @@ def _revision_to_render(kind: Kind, state: State) -> str:
     stable is rendered then, unless the candidate is approved for all replicas and all traffic. Scaling up
     again thus starts stable pods.
     """
-    if state.candidate is None:
-        return state.stable
-    if state.phase is RolloutPhase.ROLLING_BACK:
-        # A rollback. While requests drain from the candidate (`since.drain`), its template stays so that its
-        # pods do. The exception is RESTORING_STEP, where stable must get its replicas back before traffic
-        # moves, which takes stable's template. Under the InPlace strategy, raising the partition is enough
-        # for that.
-        can_keep_template = strategy_traits(kind).is_in_place or state.published.step != RESTORING_STEP
-        is_draining = state.since.drain is not None and can_keep_template
-        return state.candidate if is_draining else state.stable
+    if state.candidate is None or state.phase is RolloutPhase.ROLLING_BACK:
+        return own_sizes.counted_revision(kind, state)
     has_replicas = any(kind.counts(state.accepted.controls).values())
     # `routed` is set if the service manages traffic. `weight` is the candidate's percentage of it.
     traffic_is_split = state.routed is not None and state.published.weight != 100

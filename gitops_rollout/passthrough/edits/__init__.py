@@ -4,6 +4,7 @@ Such an edit suits the new pods, and would cut off those of another revision. St
 describes both revisions.
 
 Four modules each know one family of objects: `services` (Services and InferencePools), `policies` (network
-policies), `meshes` (Istio and Linkerd) and `keys` (Secrets and ConfigMaps). `forecast` predicts the deferred
-edits from two commits, and `messages` describes them.
+policies), `meshes` (Istio and Linkerd) and `keys` (Secrets and ConfigMaps). `limits` keeps an autoscaler's
+range for replicas of another size. `forecast` predicts the deferred edits from two commits, and `messages`
+describes them.
 """

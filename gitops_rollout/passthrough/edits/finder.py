@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALER_KINDS
 from gitops_rollout.kinds.observation.ports import target_of
 from gitops_rollout.passthrough.edits import keys, meshes, policies, services
 from gitops_rollout.passthrough.edits.pods import Need, Transition
@@ -25,6 +26,7 @@ WATCHED_KINDS = frozenset(
         *("Service", "InferencePool", "NetworkPolicy", "CiliumNetworkPolicy", DESTINATION_RULE),
         *_MESH_ACCESS_KINDS,
         *keys.KEY_PATHS,
+        *AUTOSCALER_KINDS,
     }
 )
 
@@ -101,7 +103,7 @@ class EditFinder:
         if key.kind in keys.KEY_PATHS:
             kept = (each.value for each in self.recorded if key_of_kept(key.namespace, each) == key)
             yield from keys.find_key_needs(transition, *edit, sequence(next(kept, None)))
-        elif is_encrypted(edit.after):
+        elif is_encrypted(edit.after) or key.kind in AUTOSCALER_KINDS:
             return
         elif (key.group, key.kind) == ("", "Service"):
             yield from services.find_service_needs(transition, *edit)

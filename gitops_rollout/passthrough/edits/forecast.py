@@ -7,6 +7,7 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.passthrough.edits.finder import WATCHED_KINDS, Edit, EditFinder, can_switch
+from gitops_rollout.passthrough.edits.limits import find_kept_limits
 from gitops_rollout.passthrough.edits.pods import Pods, Transition
 from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
@@ -30,7 +31,11 @@ class EditForecast:
         if forms_equal(kind.canonical(old.spec), kind.canonical(new.spec)):
             return []
         finder = EditFinder(Transition(self.after, old, new), edits, self._references, policy.gateway)
-        return list(finder.find("stable"))
+        fields = list(finder.find("stable"))
+        specs = (self.before.specs[key], self.after.specs[key])
+        for edit in edits.values():
+            fields += find_kept_limits(kind, "stable", specs, edit)
+        return fields
 
     @cached_property
     def _references(self) -> ReferenceIndex:

@@ -32,6 +32,12 @@ def build_hold(kept: KeptField) -> Hold:
 
 
 def _describe_kept(kept: KeptField) -> str:
+    if limits := kept.limits:
+        return (
+            f"{kept.title} has limits for replicas of another size, so it keeps {limits.own.minimum} to "
+            f"{limits.own.maximum} replicas while it scales {kept.revision}. A later edit of the limits "
+            "changes these by the same factor"
+        )
     if kept.keeping is Keeping.KEYS:
         return (
             f"{kept.title} keeps {_name_keys(kept)} while {kept.revision} runs or is in the rollback window. "

@@ -9,7 +9,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.autoscalers import targets
@@ -19,6 +19,7 @@ from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
 from gitops_rollout.reconcile.objects.stored_objects import read_state
 from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.rollout.state.kept_fields import Limits
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.rollout_file import BadRolloutFile
 from gitops_rollout.rollout.strategies import autoscaling, graphs
@@ -59,7 +60,9 @@ class AutoscalerRewriter:
     def rewrite_retained(self, passthrough: PassThrough) -> dict[str, bytes]:
         """Rewrite the published autoscalers whose source is refused or unreadable, by path below the root."""
         files = {}
-        in_rollout = {key.namespace for key, state in self.planned.items() if state and state.graphs}
+        in_rollout = {
+            key.namespace for key, state in self.planned.items() if state and (state.graphs or state.kept)
+        }
         for namespace in sorted(in_rollout):
             folder = f"{namespace}/{OTHERS}"
             listing = passthrough.listings.get(folder) or self.snapshot.output.listing(folder)
@@ -87,6 +90,9 @@ class AutoscalerRewriter:
         result, in_rollout = written, False
         try:
             for target in targets.find_targets(written):
+                if limits := self._find_limits(namespace, written, target):
+                    result = targets.with_limits(result, target, *limits)
+            for target in targets.find_targets(result):
                 for key, state, component in self._resolve(target.namespace or namespace, target):
                     if not _stays_as_written(target, state, component, taken):
                         result = follow_workload(result, target, key, state, component)
@@ -94,6 +100,17 @@ class AutoscalerRewriter:
         except BadRolloutFile:
             return None
         return targets.with_source_spec(result, written) if in_rollout or result != written else written
+
+    def _find_limits(self, namespace: str, autoscaler: Object, target: Target) -> Limits | None:
+        """Return the limits of the revision that a target scales, if the source's are for another size."""
+        place = (autoscaler.get("kind"), at(autoscaler, "metadata", "name"), target.field)
+        for key, _ in _possible_workloads(target.namespace or namespace, target):
+            if key in self.snapshot.workload_kinds and (state := self._state(key)):
+                kind = self.snapshot.workload_kinds[key].under(state.strategy)
+                for kept in autoscaling.list_published_limits(kind, state):
+                    if kept.limits and (kept.kind, kept.name, kept.field) == place:
+                        return kept.limits.own
+        return None
 
     def _resolve(self, namespace: str, target: Target) -> Iterator[tuple[WorkloadKey, State, str]]:
         """Yield the workload and the component that a target names, if each revision has its own object."""

@@ -59,7 +59,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     # These rules judge a plan.
     plan_with_selector = partial(select_adopted_pods, cluster, published, run_planner)
     plan_with_services = partial(follow_services, surroundings, published, plan_with_selector)
-    plan_with_edits = partial(defer_edits, git, plan_with_services)
+    plan_with_edits = partial(defer_edits, git, plan_with_services, before=published.file.state)
     plan_with_policies = partial(guard_policies, surroundings, published, plan_with_edits)
     plan_with_senders = partial(_plan_with_senders, surroundings, plan_with_policies)
 

@@ -4,26 +4,31 @@ The rest of such an object goes out at once. If no value suits both revisions, a
 the field with the traffic, the rollout is held.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, with_at
+from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS as AUTOSCALER_KINDS
 from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
+from gitops_rollout.kinds.replica_size import measure_replicas
 from gitops_rollout.kinds.revision.references import rename_config_maps
 from gitops_rollout.passthrough.edits import messages
 from gitops_rollout.passthrough.edits.finder import Edit, EditFinder, can_switch, key_of_kept
+from gitops_rollout.passthrough.edits.limits import find_kept_limits
 from gitops_rollout.passthrough.edits.pods import Pods, Transition
 from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE
 from gitops_rollout.passthrough.reference_index import parse_object
 from gitops_rollout.reconcile.objects.passthrough import object_path
 from gitops_rollout.reconcile.rules.surroundings import GitView
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.phases.source_spec.resizing import find_last_source
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.retention import live_revisions
+from gitops_rollout.rollout.strategies.autoscaling import list_published_limits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.selected_revisions import list_published_fields
 from gitops_rollout.semantics.canonical import forms_equal
@@ -31,19 +36,25 @@ from gitops_rollout.source.parsed_source import ObjectKey
 
 
 def defer_edits(
-    git: GitView, replan: Callable[..., Plan], inputs: PlanInput, precomputed: Plan | None = None
+    git: GitView,
+    replan: Callable[..., Plan],
+    inputs: PlanInput,
+    precomputed: Plan | None = None,
+    *,
+    before: State | None = None,
 ) -> Plan:
     """Return the plan with its kept fields, and a note for each that is published."""
     planned = replan(inputs, precomputed)
     if planned.blocked:
         return planned
-    fields = _FieldFinder(git, inputs, planned).find()
+    fields = _FieldFinder(git, inputs, planned, before or planned.state).find()
     if fields != planned.state.kept:
         inputs = replace(inputs, desired=replace(inputs.desired, kept_fields=fields))
         planned = replan(inputs)
     holds = []
     notes = []
-    for kept in list_published_fields(planned.state):
+    limits = list_published_limits(inputs.kind.under(planned.state.strategy), planned.state)
+    for kept in (*list_published_fields(planned.state), *limits):
         is_stuck = _holds_rollout(planned.state, kept)
         notes.append(messages.build_warning(git.source, inputs.key.namespace, kept, holds=is_stuck))
         if is_stuck:
@@ -69,6 +80,7 @@ class _FieldFinder:
     git: GitView
     inputs: PlanInput
     plan: Plan
+    before: State
 
     def find(self) -> tuple[KeptField, ...]:
         state = self.plan.state
@@ -150,12 +162,27 @@ class _FieldFinder:
                 yield from recorded[key]
         if not edits:
             return
+        for key, edit in edits.items():
+            if key.kind in AUTOSCALER_KINDS:
+                yield from self._find_limits(revision, edit, recorded.get(key, []))
         kind = inputs.kind.under(state.strategy)
         old = Pods(kind, inputs.key, revision.text)
         transition = Transition(self.git.source, old, Pods(kind, inputs.key, spec.text if spec else {}))
         earlier = [kept for kept in state.kept if kept.revision == revision.id]
         finder = EditFinder(transition, edits, self.git.references, routing.wanted_route(state), earlier)
         yield from filter(self._is_needed, finder.find(revision.id))
+
+    def _find_limits(self, revision: Revision, edit: Edit, recorded: list[KeptField]) -> Iterable[KeptField]:
+        spec = self.inputs.desired.spec
+        if spec is None:
+            return recorded
+        history = self.plan.history
+        old, new = (history.spec(spec.key, text, spec.controls) for text in (revision.text, spec.text))
+        last = find_last_source(self.before, history)
+        is_new_size = last is None or measure_replicas(replace(new, text=last.text)) != measure_replicas(new)
+        return find_kept_limits(
+            self.inputs.kind, revision.id, (old, new), edit, recorded, is_new_size=is_new_size
+        )
 
     def _is_needed(self, kept: KeptField) -> bool:
         state = self.plan.state

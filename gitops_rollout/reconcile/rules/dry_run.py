@@ -15,6 +15,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import workload_objects
 from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.kinds.own_counts import list_counts, read_own_counts, with_listed_counts
 from gitops_rollout.reconcile.rendered_plan import FileChanges, RenderedPlan
 from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.controller_profile import is_gate_open
@@ -115,6 +116,8 @@ def refuse_controls(
     if verdict is None:
         # The rest of the spec stays, because a rollback records the revision that the source wants.
         controls = inputs.kind.retain(spec.controls, accepted, set(inputs.kind.components(spec.text)))
+        if read_own_counts(rendered.state.accepted.controls):  # the accepted counts may be of another size
+            controls = with_listed_counts(inputs.kind, controls, list_counts(inputs.kind, spec.controls))
         return replace(inputs, desired=replace(inputs.desired, spec=replace(spec, controls=controls)))
     if not verdict.refusal:
         return None

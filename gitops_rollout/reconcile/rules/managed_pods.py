@@ -26,6 +26,7 @@ from gitops_rollout.rollout.phases.observation.health import SCHEDULING_DELAY
 from gitops_rollout.rollout.state.room import Shortage
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.traffic import routing
 
 PodId = tuple[str, str]
@@ -102,8 +103,13 @@ class ManagedPods:
         is_replaced = state.published.traffic_percent == 100 and state.offered is not None
         added = state.stable if is_replaced else state.candidate
         kept = graphs.replicas_of(state, graphs.other_revision(state, added))
-        counts = kind.counts(state.accepted.controls)
-        given_up = {unit: max(0, count - kept.get(unit, count)) for unit, count in counts.items()}
+        given_up = {}
+        for unit in kind.counts(state.accepted.controls):
+            sizes = Sizes.of(kind, state, unit)
+            count, convert = (
+                (sizes.candidate, sizes.to_stable) if is_replaced else (sizes.stable, sizes.to_candidate)
+            )
+            given_up[unit] = convert(max(0, count - kept.get(unit, count)))
         names = {graph.name for graph in graphs.graphs_of(state, added)}
         spare = []
         for name in sorted(names - graphs.shared_graph_names(state, added)):

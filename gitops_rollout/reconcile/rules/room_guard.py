@@ -38,6 +38,7 @@ from gitops_rollout.rollout.state.room import RoomForecast
 from gitops_rollout.rollout.state.room_use import RoomCheck
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.stepwise_return import count_round
 
@@ -61,7 +62,8 @@ def guard_room(
     is_repair = inputs.observation.answer_to(Fact(FactType.ROUTABLE, before.candidate or "")) is Answer.NO
     if before.phase is RolloutPhase.REPLACING and is_repair:
         return planned  # the pods that restart first do not serve
-    successor = planned.history.spec(inputs.key, planned.history[state.offered].text, state.accepted.controls)
+    controls = controls_of(inputs.kind, state, state.offered)
+    successor = planned.history.spec(inputs.key, planned.history[state.offered].text, controls)
     forecast, pods = _read_forecast(inputs, planned, cluster, successor)
     check = _classify(forecast)
     room = replace(planned.room, check=check)
@@ -112,11 +114,15 @@ def _find_return_hold(
     except ClusterUnavailable:
         return None  # stable's pods are not counted either, so nothing moves
     wait = inputs.observation.capacity_waits.get(before.stable)
+    kind = inputs.kind.under(before.strategy)
+    stopped = count_round(kind, before)
+    started = {name: max(1, Sizes.of(kind, before, name).to_stable(count)) for name, count in stopped.items()}
     forecast = forecast_room(
         cluster.list_if_allowed,
-        history.spec(inputs.key, stable.text, before.accepted.controls),
+        history.spec(inputs.key, stable.text, controls_of(kind, before, before.stable)),
         pods,
-        count_round(inputs.kind.under(before.strategy), before),
+        stopped,
+        started=started if started != stopped else None,
         get_if_allowed=cluster.get_if_allowed,
         pending_since=wait.since if wait is not None else "",
     )
@@ -164,6 +170,7 @@ def _read_forecast(
         planned.room.replaced,
         get_if_allowed=cluster.get_if_allowed,
         leaves_gap=planned.room.leaves_gap,
+        started=planned.room.started,
     )
     return forecast, pods
 

@@ -26,7 +26,6 @@ from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, 
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.followed_service import SERVES_LABEL, FollowedService
-from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import Graph, Routed, State
 from gitops_rollout.rollout.strategies import graphs
@@ -34,6 +33,7 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
+_PRECAUTIONS_FORMAT = 5
 _FIRST_FORMAT = 4
 
 
@@ -62,7 +62,7 @@ def follow_services(
         selector_overlap.track_joining(each, before, state, observation, inputs.now) for each in finder.find()
     )
     # An upgrade alone makes no commit, which would rebuild an open gate, unless an address has callers.
-    is_upgrade = state.format < FORMAT and state == before and published.is_untouched
+    is_upgrade = state.format < _PRECAUTIONS_FORMAT and state == before and published.is_untouched
     addresses = [("Service", service.name) for service in services if service.is_generated]
     if (
         is_upgrade

@@ -10,6 +10,7 @@ from typing import TypeVar
 from gitops_rollout.rollout.phases.source_spec.spec_changes import correct_soak_clock
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle
 
@@ -24,11 +25,16 @@ def with_accepted_strategy(inputs: AnyPlanInput, builder: PlanBuilder) -> AnyPla
 
 def settle(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Take traffic from an abandoned candidate first, then update the partitions and the pools."""
-    return update_capacity_and_pools(
-        inputs, draining.drain_abandoned_candidate(inputs, correct_soak_clock(inputs, builder))
-    )
+    builder = _with_current_counts(inputs, correct_soak_clock(inputs, builder))
+    return update_capacity_and_pools(inputs, draining.drain_abandoned_candidate(inputs, builder))
+
+
+def _with_current_counts(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    state = own_sizes.with_current_counts(inputs.kind, builder.state)
+    return builder if state is builder.state else replace(builder, state=state)
 
 
 def update_capacity_and_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Update the partitions and replica counts for the current step, then the pools."""
-    return pool_lifecycle.update_pools(inputs, strategy_of(inputs.kind).hold(inputs, builder))
+    builder = strategy_of(inputs.kind).hold(inputs, _with_current_counts(inputs, builder))
+    return pool_lifecycle.update_pools(inputs, builder)

@@ -14,8 +14,9 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import STEP_ALL, GateMode, Step
 from gitops_rollout.api.policy.steps import Share
-from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
+from gitops_rollout.kinds.own_counts import revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX as TRAFFIC_SUFFIX  # noqa: PLC0414
@@ -252,7 +253,19 @@ def _single_step_reason(kind: Kind, state: State) -> str:
         return "Recreate stops stable before the candidate starts"
     if state.stops_stable_first:
         return "a worker has no replica to give up, so stable stops before the candidate starts"
+    has_own_limits = any(kept.limits and kept.revision == state.stable for kept in state.kept)
+    if not is_parallel(state.strategy) and (has_own_limits or changes_counts(kind, state, state.stable)):
+        return "the new replicas have another size and count, and one object has only one count"
     return kind.guarantees(state.accepted.controls).single_step_reason
+
+
+def changes_counts(kind: Kind, state: State, running: str) -> bool:
+    """Return whether the revision that is being rolled out has other counts than `running`."""
+    old, new = (
+        revision_controls(kind, state.accepted.controls, revision)
+        for revision in (running, state.offered or state.candidate or running)
+    )
+    return old is not new and kind.counts(old) != kind.counts(new)
 
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:

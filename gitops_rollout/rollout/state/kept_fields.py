@@ -2,8 +2,10 @@
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import NamedTuple
 
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, at, sequence, text
+from gitops_rollout.kinds.values import read_count
 
 
 class Keeping(StrEnum):
@@ -17,6 +19,26 @@ class Keeping(StrEnum):
     """It lists keys that keep their published values, also for a rollback. No value is recorded."""
     ENCRYPTED = "encrypted"
     """It lists keys of a file that cannot be edited, so the whole file stays as it is published."""
+    LIMITS = "limits"
+    """It is an autoscaler's range for replicas of another size: while the autoscaler scales its revision."""
+
+
+class Limits(NamedTuple):
+    minimum: int
+    maximum: int
+
+
+@dataclass(frozen=True, slots=True)
+class KeptLimits:
+    """The value of a field that is kept as `LIMITS`. The last three fields are those of `OwnCounts`."""
+
+    component: str
+    """Empty if the autoscaler scales roles."""
+    own: Limits
+    source: Limits
+    size: str
+    kept: Limits
+    written: Limits
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +49,7 @@ class KeptField:
     kind: str
     name: str
     field: str
-    """A field of the object's `spec`, or `data`."""
+    """A field of the object's `spec`, or `data`, or the path of an autoscaler's target."""
     revision: str
     keeping: Keeping
     value: Json
@@ -39,6 +61,17 @@ class KeptField:
     @property
     def title(self) -> str:
         return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+    @property
+    def limits(self) -> KeptLimits | None:
+        if self.keeping is not Keeping.LIMITS:
+            return None
+
+        def read(name: str) -> Limits:
+            return Limits(*(read_count(count, 0) for count in sequence(at(self.value, name))))
+
+        component, size = (text(at(self.value, name)) for name in ("component", "size"))
+        return KeptLimits(component, read("own"), read("source"), size, read("kept"), read("written"))
 
     @property
     def excludes_others(self) -> bool:

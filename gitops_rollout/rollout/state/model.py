@@ -44,6 +44,12 @@ _NO_SURGE_FORMAT = 3
 RENDERER = 1
 """The version of the rules by which the output's objects are rendered."""
 
+RESTORING_STEP = "(restored)"
+"""The value of `published.step` while a rollback waits for stable to recover before moving traffic.
+
+It is not a valid name for a policy's step.
+"""
+
 StoredPartition = int | dict[str, int]
 """A partition as stored in the file: a number for a whole workload, or a map by component."""
 

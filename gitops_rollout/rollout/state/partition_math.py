@@ -29,6 +29,8 @@ class ReplicaBounds:
     """Whether a request needs every component, so that stable keeps one of each until the last step."""
     min_candidate: Thresholds = field(default_factory=dict)
     """The fewest replicas that the cluster accepts in the candidate's own object, apart from none."""
+    stable_counts: Thresholds = field(default_factory=dict)
+    """Stable's full size, where it frees the candidate's room in replicas of another size."""
 
     @property
     def is_scaled_to_zero(self) -> bool:
@@ -48,11 +50,18 @@ class ReplicaBounds:
         )
 
     def round_up_candidate(self, partition: Thresholds) -> Thresholds:
-        """Lower a partition that would give the candidate some replicas, but fewer than `min_candidate`."""
+        """Lower a partition that would give the candidate some replicas, but fewer than `min_candidate`.
+
+        It also gets all the replicas that fit where stable has to stop a larger one.
+        """
         rounded = dict(partition)
         for name in self.min_candidate.keys() & self.counts.keys() & partition.keys():
             if partition[name] < self.counts[name]:
                 rounded[name] = max(0, min(partition[name], self.counts[name] - self.min_candidate[name]))
+        for name in self.stable_counts.keys() & self.counts.keys() & partition.keys():
+            stable, count = self.stable_counts[name], self.counts[name]
+            if kept := rounded[name] * stable // count:
+                rounded[name] = min(rounded[name], max(-(-kept * count // stable), self.floors.get(name, 0)))
         return rounded
 
     @property

@@ -6,6 +6,7 @@ workload rolls out in whole groups. Look up one in the other only through this m
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.kinds.own_counts import revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.facts import Observation
 
@@ -16,7 +17,7 @@ def ready_units(kind: Kind, controls: Object, observation: Observation, revision
     if not ready or WHOLE not in kind.counts(controls):
         return ready
     instances = ready_instances(kind, controls, observation, revision)
-    per_group = kind.git_owned_counts(controls)
+    per_group = kind.git_owned_counts(revision_controls(kind, controls, revision))
     groups = (count // per_group.get(role, 1) for role, count in instances.items() if per_group.get(role, 1))
     # Observed groups serve as a whole, so a role that has none is one that the revision does not run.
     pick = min if _observes_instances(kind, controls) else max
@@ -27,7 +28,7 @@ def ready_instances(kind: Kind, controls: Object, observation: Observation, revi
     """Count a revision's serving instances by component. A group can hold several instances of a role."""
     ready = observation.serving_replicas.get(revision, {})
     counts_groups = WHOLE in kind.counts(controls) and not _observes_instances(kind, controls)
-    per_group = kind.git_owned_counts(controls) if counts_groups else {}
+    per_group = kind.git_owned_counts(revision_controls(kind, controls, revision)) if counts_groups else {}
     return {name: count * per_group.get(name, 1) for name, count in ready.items()}
 
 

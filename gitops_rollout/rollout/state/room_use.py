@@ -23,6 +23,8 @@ class RoomUse:
 
     replaced: Thresholds = field(default_factory=dict)
     """The replicas of stable that stop before their successors have a node."""
+    started: Thresholds = field(default_factory=dict)
+    """The number of those successors, if the revisions differ in size."""
     leaves_gap: bool = False
     """Whether the successors are created only after those replicas have gone."""
     check: RoomCheck = RoomCheck.UNCHECKED

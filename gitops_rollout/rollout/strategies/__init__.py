@@ -9,5 +9,5 @@ workload objects of a revision.
 decides when to resize them, and `planned_counts` how to publish that. `live_ordinals` corrects a plan for
 gaps in the replicas' numbers.
 
-`pacing` divides a step in place into rounds.
+`pacing` divides a step in place into rounds. `own_sizes` converts between replicas of different sizes.
 """

@@ -30,9 +30,10 @@ from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField, Limits
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies import graphs, own_sizes
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +82,29 @@ def scaled_revision(state: State) -> str:
     """Return the revision that the user's autoscaler scales."""
     moved = state.autoscaling is not None and state.autoscaling.stage == "moved" and is_advancing(state)
     return (state.candidate or "") if moved else state.stable
+
+
+def list_published_limits(kind: Kind, state: State) -> list[KeptField]:
+    """Return the limits that replace those in the source, because they suit the revision that is scaled."""
+    revision = (
+        scaled_revision(state) if state.autoscaling is not None else own_sizes.counted_revision(kind, state)
+    )
+    if state.autoscaling is None and state.candidate is None:
+        revision = state.stable
+    return [kept for kept in state.kept if kept.keeping is Keeping.LIMITS and kept.revision == revision]
+
+
+def find_limits(state: State, revision: str | None, component: str) -> Limits | None:
+    """Return a revision's range of replicas, or None if the autoscaler has one range for all revisions."""
+    found = {
+        kept.revision: kept.limits
+        for kept in state.kept
+        if kept.limits and kept.limits.component == component
+    }
+    if limits := found.get(revision or ""):
+        return limits.own
+    other = found.get(graphs.other_revision(state, revision) or "")
+    return other.source if other else None
 
 
 def required_sizes(state: State) -> Iterator[Size]:

@@ -12,6 +12,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.gate import Gate, rollout_steps, step_partitions
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_at_or_below
+from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -23,9 +24,9 @@ def replica_bounds(kind: Kind, history: History, state: State, revision: str | N
     The default is the offered revision, which the rollout is heading for, or else the candidate, which
     already has replicas. If components are updated independently, only those whose pods differ are included.
     """
-    controls = state.accepted.controls
     if kind.parallel is not None:
         return sizing.parallel_bounds(kind, history, state, revision or state.offered or state.candidate)
+    controls = own_sizes.controls_of(kind, state, state.offered and (revision or state.offered))
     counts, floors = kind.counts(controls), kind.floors(controls)
     reserved = _reserved_for_traffic(kind, history, state, counts)
     target = history.get(revision or state.offered or state.candidate)

@@ -11,6 +11,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
@@ -83,7 +84,7 @@ def _sizes_from_partition(kind: Kind, state: State, counts: Thresholds) -> dict[
 
 def _graph_replicas(kind: Kind, state: State, revision: str) -> Mapping[str, int]:
     """Return the replica counts of a revision's own object; empty if it has none."""
-    counts, graph = kind.counts(state.accepted.controls), state.graph(revision)
+    counts, graph = kind.counts(controls_of(kind, state, revision)), state.graph(revision)
     if graph is None:
         return {}
     # A component that a scaling adapter owns is not split: each object has all of its replicas.

@@ -27,6 +27,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.dynamograph.rendering.own_name import with_own_name
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.kinds.own_counts import revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.kinds.rendering.injection import Injection
@@ -250,6 +251,7 @@ def graph_controls(kind: Kind, controls: Object, graph: Graph) -> Object:
     being shut down keeps its zero, which no autoscaler can set.
     """
     parallel = kind.parallel
+    controls = revision_controls(kind, controls, graph.revision)
     if parallel is not None and graph.replicas is not None:
         controls = parallel.with_replicas(controls, graph.replicas)
     if parallel is not None and graph.restart is not None and graph.restart == parallel.restart(controls):

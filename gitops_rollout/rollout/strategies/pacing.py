@@ -22,6 +22,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.live_ordinals import first_candidates
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import component_splits
@@ -35,8 +36,8 @@ def limit_to_round(kind: Kind, state: State, gate: Gate) -> Gate:
     has_rounds = state.has_route or state.published.goal is not None
     if not has_rounds or not gate.partition or not _can_pace(kind, state):
         return gate
-    scopes = kind.ordinal_scopes(state.accepted.controls)
-    before = {**gate.counts, **(state.partition or {})}
+    scopes = kind.ordinal_scopes(own_sizes.controls_of(kind, state, gate.revision))
+    before = {**gate.counts, **own_sizes.stable_counts(kind, state), **(state.partition or {})}
     partition = dict(gate.partition)
     for name in partition.keys() & scopes.keys() & gate.counts.keys():
         scope = scopes[name]

@@ -12,6 +12,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 
 
 def restore_lost_workers(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -28,7 +29,7 @@ def restore_lost_workers(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             graph = graphs.graph_name_of(state, state.stable, name)
             record = replace(planned[graph][name], target=needed, held=True)
             planned[graph] = {**planned[graph], name: record}
-    full_size = inputs.kind.counts(state.accepted.controls)
+    full_size = stable_counts(inputs.kind, state)
     for name in estimate_unseen_workers(inputs, state):
         graph = graphs.graph_name_of(state, state.stable, name)
         record = replace(planned[graph][name], target=full_size[name], held=True, atLeast=True)
@@ -40,7 +41,7 @@ def estimate_unseen_workers(inputs: PlanInput, state: State) -> dict[str, int]:
     """Return the likely count of each unobserved worker that stable's planner may have scaled down."""
     if not state.has_route or state.accepted.parsed_policy.proof is Proof.CLUSTER:
         return {}
-    full_size = inputs.kind.counts(state.accepted.controls)
+    full_size = stable_counts(inputs.kind, state)
     divided = graphs.replicas_of(state, state.stable)
     counts = {}
     for graph in graphs.graphs_of(state, state.stable):

@@ -13,6 +13,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Proof, Step
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -26,8 +27,9 @@ from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.room_use import RoomUse
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.strategies.pacing import is_later_round
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
@@ -182,17 +184,34 @@ def is_controller_surging(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def find_room_use(kind: Kind, history: History, state: State, gate: Gate) -> RoomUse:
     replaced = count_replaced(kind, history, state, gate)
+    stopped, started = _count_by_size(kind, state, replaced)
     has_own_object = strategy_traits(kind).object_per_revision
     is_one_commit = has_own_object and gate.partition is not None
     return RoomUse(
-        replaced=replaced,
+        replaced=stopped,
+        started=started,
         leaves_gap=bool(replaced) and not is_one_commit,
         adds_pods=gate.partition is not None and (has_own_object or not kind.splits) and not replaced,
     )
 
 
+def _count_by_size(kind: Kind, state: State, replaced: Thresholds) -> tuple[Thresholds, Thresholds]:
+    """Return the replicas that stop, and those that start instead if that is another number."""
+    counting = kind if kind.splits else kind.under(Strategy.PARALLEL)  # a whole graph counts as one
+    if not replaced or not gates.changes_counts(counting, state, state.stable):
+        return replaced, {}
+    stopped = {}
+    for name, count in replaced.items():
+        sizes = Sizes.of(counting, state, name)
+        if strategy_traits(kind).object_per_revision:
+            stopped[name] = sizes.to_stable(count, round_up=True)
+        else:  # the first gate also removes the replicas beyond the new count
+            stopped[name] = count + (0 if state.candidate else max(0, sizes.stable - sizes.candidate))
+    return stopped, replaced
+
+
 def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None) -> Thresholds:
-    """Count the running replicas that a gate lets stop before their successors have a node."""
+    """Count the new replicas for which a gate lets running ones stop, before they have a node."""
     if gate is None or state.offered is None or gates.targets_former_stable(state):
         return {}
     state = without_diversion(state)
@@ -202,16 +221,17 @@ def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None
         replaced = dict(state.partition or {})
     elif strategy_traits(kind).object_per_revision:
         missing = {**counts, **(state.partition or {})}
+        after = _stable_replicas_after(kind, history, state, gate)
         replaced = {
             name: min(before[name], missing[name]) - kept
-            for name, kept in _stable_replicas_after(kind, history, state, gate).items()
+            for name, kept in _to_room(kind, state, after, gate.partition or missing).items()
             if name in counts
         }
     elif not kind.splits:
         if gate.partition is None:
             return {}
         texts = history[state.candidate or state.stable].text, history[gate.revision].text
-        replaced = dict(kind.count_stopped_first(*texts, state.accepted.controls))
+        replaced = dict(kind.count_stopped_first(*texts, controls_of(kind, state, gate.revision)))
     else:
         scopes = kind.ordinal_scopes(state.accepted.controls)
         if state.phase is RolloutPhase.REPLACING:  # the former candidate's pods restart too
@@ -248,7 +268,10 @@ def _has_begun(kind: Kind, state: State, step: str) -> bool:
 
 def _step_partitions(kind: Kind, state: State) -> Mapping[str, Thresholds]:
     minimums = kind.guarantees(state.accepted.controls).min_replicas
-    bounds = ReplicaBounds(_partitioned_counts(kind, state), {}, min_candidate=minimums)
+    resized = no_surge.list_resized(kind, state) if strategy_traits(kind).object_per_revision else {}
+    bounds = ReplicaBounds(
+        _partitioned_counts(kind, state), {}, min_candidate=minimums, stable_counts=resized
+    )
     return gates.step_partitions(kind, state, bounds)
 
 
@@ -258,6 +281,18 @@ def _partitioned_counts(kind: Kind, state: State) -> dict[str, int]:
 
 
 def _stable_replicas(kind: Kind, state: State) -> dict[str, int]:
-    if strategy_traits(kind).object_per_revision:
-        return graphs.replicas_of(state, state.stable)
-    return dict(state.partition or {})
+    """Return the room that stable has, in replicas of the candidate."""
+    partition = dict(state.partition or {})
+    if not strategy_traits(kind).object_per_revision:
+        return partition
+    return _to_room(kind, state, graphs.replicas_of(state, state.stable), partition)
+
+
+def _to_room(kind: Kind, state: State, replicas: Thresholds, partition: Thresholds) -> dict[str, int]:
+    """Convert stable's replicas. A remainder of the partition that is too small for one counts as used."""
+    room = {}
+    for name, count in replicas.items():
+        sizes = Sizes.of(kind, state, name)
+        is_filled = count and name in partition and sizes.to_stable(partition[name]) == count
+        room[name] = partition[name] if is_filled else sizes.to_candidate(count, round_up=True)
+    return room

@@ -21,6 +21,7 @@ from gitops_rollout.kinds.revision.diff import changed_keys
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state import live_groups
+from gitops_rollout.rollout.state.model import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (
@@ -29,18 +30,13 @@ from gitops_rollout.rollout.state.router_bindings import (
     is_compatible_binding,
 )
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
+from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import service_share
 from gitops_rollout.rollout.traffic.model_servers import adjust_wanted_route
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.traffic.pools import NoPool, Pool, build_pool, pools_overlap
-
-RESTORING_STEP = "(restored)"
-"""The value of `published.step` while a rollback waits for stable to recover before moving traffic.
-
-It is not a valid name for a policy's step.
-"""
 
 
 def wanted_route(state: State) -> Gateway | None:
@@ -314,7 +310,7 @@ def _why_single_replica(kind: Kind, history: History, state: State, changed: Col
     """Explain that a component's single replica cannot serve both revisions, or return ""."""
     if live_groups.count_groups(state) == 1 and not live_groups.updated_share(state):
         return _SINGLE_GROUP
-    counts = kind.counts(state.accepted.controls)
+    counts = kind.counts(own_sizes.controls_of(kind, state, state.offered))
     names = limiting_components(kind, history, state, changed)
     single = next((name for name in names if counts.get(name) == 1), None)
     if single is None or state.published.weight == 100:

@@ -61,7 +61,7 @@ def _is_published(state: State, kept: KeptField) -> bool:
     if kept.keeping is Keeping.SHARED:
         return kept.revision in (state.stable, state.candidate, state.offered)
     if kept.keeping is not Keeping.EXCLUSIVE:
-        return True
+        return kept.keeping is not Keeping.LIMITS  # those are published with the autoscaler's target
     for service in state.followed_services:
         if (kept.kind, kept.name) == ("Service", service.name):
             return kept.revision == list_selected(state, service)[0]

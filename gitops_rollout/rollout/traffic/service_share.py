@@ -11,6 +11,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
 
 
@@ -23,21 +24,28 @@ def limit_weight(kind: Kind, history: History, state: State, weight: int, asked:
         return weight
     if not state.can_select_both and _can_switch_at_once(kind, state):
         budgets = no_surge.find_budgets(kind, state)
-        sizes = graphs.replicas_of(state, state.candidate)
-        is_large_enough = all(budget.fits_one_round(sizes.get(name, 0)) for name, budget in budgets.items())
+        running = graphs.replicas_of(state, state.candidate)
+        is_large_enough = all(budget.fits_one_round(running.get(name, 0)) for name, budget in budgets.items())
         return 100 if asked == 100 and budgets and is_large_enough else 0
     if _is_limited(kind, state):  # in rounds, only more weight makes more room
         return weight
     entry = _entry(state)
     replicas = sizing.candidate_replicas(kind, history, state, state.partition or {})
     if not replicas.get(entry):
-        return weight
+        return min(weight, _limit_by_size(Sizes.of(kind, state, WHOLE), replicas.get(WHOLE, 0)))
     count = kind.counts(state.accepted.controls)[entry]
     own = replicas[entry]
-    first_share = 100 * own // (own + graphs.replicas_of(state, state.stable).get(entry, count))
+    sizes = Sizes.of(kind, state, entry)
+    first_share = 100 * own // (own + graphs.replicas_of(state, state.stable).get(entry, sizes.stable))
     if not state.published.weight and first_share > _worker_share(kind, history, state):
         return 0
-    return min(weight, 100 * own // (own + max(1, count - own)))
+    return min(weight, 100 * own // (own + max(1, sizes.to_stable(count - own, round_up=True))))
+
+
+def _limit_by_size(sizes: Sizes, candidate: int) -> int:
+    """Each pod gets the same share, which the smaller ones carry only if there are enough pods in all."""
+    spare = sizes.stable + candidate - max(sizes.stable, sizes.candidate)
+    return max(0, 100 * spare // sizes.stable) if sizes.differ else 100
 
 
 def delay_entry_growth(kind: Kind, history: History, state: State, partition: Thresholds) -> Thresholds:

@@ -9,12 +9,14 @@ and only the checks of this module apply.
 from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import broken_replicas, routing
@@ -206,7 +208,7 @@ def is_published_empty(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether the output gives stable no replica of a component that its requests need."""
     state = builder.state
     if strategy_traits(inputs.kind).object_per_revision:
-        wanted = inputs.kind.counts(state.accepted.controls)
+        wanted = stable_counts(inputs.kind, state)
         published = graphs.replicas_of(state, state.stable)
         return any(wanted.get(name) and not count for name, count in published.items())
     return any(
@@ -256,7 +258,8 @@ def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> float | None:
     """Return the ready fraction of the scarcest component that a revision's requests need; None if unknown.
 
-    It is relative to the larger of the two revisions, so that their fractions can be compared.
+    It is relative to the larger of the two revisions, so that their fractions can be compared. Replicas of
+    different sizes are compared with their own revision's count.
     """
     if revision in inputs.observation.unreachable:
         return 0
@@ -268,6 +271,12 @@ def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> floa
     serving = inputs.kind.roles(recorded.text) or ready
     # In the rounds of an abort, neither revision has the workload's full size.
     full_size = sizing.full_replicas(inputs.kind, builder.history, builder.state, builder.state.stable)
+    has_own_object = strategy_traits(inputs.kind).object_per_revision
+    if has_own_object and gates.changes_counts(inputs.kind, builder.state, builder.state.stable):
+        full_size = sizing.full_replicas(inputs.kind, builder.history, builder.state, revision)
+        if groups := full_size.get(WHOLE):
+            return count_ready(inputs, builder, revision).get(WHOLE, 0) / groups
+        desired = {revision: desired.get(revision, {})}
     sizes = {
         name: max(
             full_size.get(name, 0), max((counts.get(name, 0) for counts in desired.values()), default=1)

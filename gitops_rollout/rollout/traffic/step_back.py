@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.model import Health
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import downtime, sizing
 from gitops_rollout.rollout.traffic import stepwise_return
 
@@ -60,7 +61,8 @@ def _replaced_share(inputs: PlanInput, builder: PlanBuilder) -> int:
     shares = []
     for name in downtime.find_workers(inputs.kind, spec):
         if counts[name] and name in running:
-            given_up = max(0, counts[name] - running[name])
+            sizes = Sizes.of(inputs.kind, state, name)
+            given_up = sizes.to_candidate(max(0, sizes.stable - running[name]))
             shares.append(100 * min(given_up, ready.get(name, given_up)) // counts[name])
     return min(shares, default=0)
 
@@ -76,6 +78,6 @@ def _resize_to_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     partition = dict(bounds.round_up_candidate(partition))
     stable = graphs.replicas_of(state, state.stable)
     for name in stable.keys() & partition.keys():
-        stable[name] = max(stable[name], partition[name])
+        stable[name] = max(stable[name], Sizes.of(inputs.kind, state, name).to_stable(partition[name]))
     builder = builder.with_partition(partition, state.lowest_partition or partition)
     return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable))

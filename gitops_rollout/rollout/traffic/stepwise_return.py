@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.state.time_limits import SCHEDULING_TIME
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, stable_counts
 from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import own_routes, routing
@@ -162,12 +163,16 @@ def _max_unavailable(kind: Kind, state: State, counts: Thresholds) -> dict[str, 
     """Return the replicas of each component that the policy allows to be unavailable."""
     allowed = state.accepted.parsed_policy.capacity.max_unavailable
     sizes = {name: allowed.rounded_down(count) for name, count in counts.items()}
-    return sizes | {name: budget.unavailable for name, budget in no_surge.find_budgets(kind, state).items()}
+    for name, budget in no_surge.find_budgets(kind, state).items():
+        own = Sizes.of(kind, state, name)
+        is_stable = counts.get(name) == own.stable
+        sizes[name] = own.to_stable(budget.unavailable, round_up=True) if is_stable else budget.unavailable
+    return sizes
 
 
 def _policy_targets(inputs: PlanInput, builder: PlanBuilder, *, may_lack: bool = True) -> dict[str, int]:
-    """Return the replicas of each component that the policy wants serving."""
-    counts = dict(inputs.kind.counts(builder.state.accepted.controls))
+    """Return the replicas of each component that the policy wants serving, counted in stable's."""
+    counts = dict(stable_counts(inputs.kind, builder.state))
     counts |= count_undivided_workers(inputs, builder.state, builder.state.stable)
     unavailable = _max_unavailable(inputs.kind, builder.state, counts) if may_lack else {}
     return {name: max(1, count - unavailable.get(name, 0)) for name, count in counts.items() if count}
@@ -189,7 +194,8 @@ def _serving_targets(inputs: PlanInput, builder: PlanBuilder, ready: Thresholds)
         if not can_serve:  # the scheduler may have given all room to one kind of worker
             ready = dict.fromkeys(ready, 0)
     for name in targets.keys() & usable.keys() & ready.keys():
-        targets[name] = max(1, min(targets[name], ready[name] + usable[name]))
+        carried = Sizes.of(inputs.kind, state, name).to_stable(usable[name])
+        targets[name] = max(1, min(targets[name], ready[name] + carried))
     return targets
 
 
@@ -199,7 +205,8 @@ def _replicas_for(inputs: PlanInput, builder: PlanBuilder, targets: Thresholds) 
     smallest = inputs.kind.guarantees(state.accepted.controls).min_replicas
     replicas = graphs.replicas_of(state, state.candidate)
     for name in graphs.unshared_components(state, replicas.keys() & targets.keys()):
-        needed = state.published.replicas_for_traffic(targets[name])
+        sizes = Sizes.of(inputs.kind, state, name)
+        needed = state.published.replicas_for_traffic(sizes.to_candidate(targets[name], round_up=True))
         replicas[name] = min(replicas[name], max(needed, smallest.get(name, 1)))
     return replicas
 
@@ -258,7 +265,8 @@ def grow_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     replicas = graphs.replicas_of(restored, state.stable)
     for name in graphs.unshared_components(state, replicas.keys() & kept.keys() & running.keys()):
         surge = sizing.component_surge(kind, state, name)
-        room = replicas[name] + (1 if surge is None else surge) - kept[name]
+        sizes = Sizes.of(kind, state, name)
+        room = replicas[name] - sizes.to_stable(kept[name] - (1 if surge is None else surge), round_up=True)
         is_hoarding = surge is None and is_stable_blocked(inputs, builder)
         replicas[name] = min(replicas[name], room if is_hoarding else max(running[name], room))
     return builder.with_state(graphs=graphs.graphs_with_replicas(restored, state.stable, replicas))

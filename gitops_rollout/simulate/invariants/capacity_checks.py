@@ -56,7 +56,7 @@ def _stable_capacity(world: World, state: State) -> Fraction:
     serving = world.snapshot.serving_counts.get(state.stable, {})
     shares = []
     for name in world.components_by_revision.get(state.stable, ()):
-        if desired := _desired(world, state, name):
+        if desired := _desired(world, state, name) / world.snapshot.replica_weight(state.stable, name):
             shares.append(Fraction(serving.get(name, ReplicaCount()).ready, desired))
     return min(shares, default=Fraction())
 
@@ -94,7 +94,7 @@ def must_give_up_capacity(world: World, state: State) -> bool:
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
     for name in {pod.component for pod in pods if pod.uid in world.scheduler.pending}:
         desired = _desired(world, state, name)
-        placed = sum(pod.component == name and pod.uid in world.scheduler.placed for pod in pods)
+        placed = world.snapshot.weigh(pod for pod in pods if pod.uid in world.scheduler.placed)[name]
         if placed <= desired - unavailable.rounded_down(desired):
             return True
     return False
@@ -153,9 +153,12 @@ def _replicas_keep_to_capacity(world: World, state: State) -> str:
         desired = _desired(world, state, pod.component)
         smallest = max(1, minimums.get(pod.component, 1))
         surge = max_surge.rounded_up(desired)
-        if surge or (desired < 2 * smallest and not state.stops_stable_first):
-            surge = max(surge, smallest, ceil(desired / 100))
+        weight = snapshot.replica_weight(state.stable, pod.component)
+        if surge or (desired < smallest + ceil(smallest * weight) and not state.stops_stable_first):
+            surge = max(surge, smallest, ceil(smallest * weight), ceil(desired / 100))
         published = snapshot.desired_replicas.get(pod.component, 0)
+        if weight != 1:
+            published = int(snapshot.weigh(snapshot.pods)[pod.component])
         if pod.component in observed_counts(state.accepted.controls):  # its scaler may ask for more
             published = min(
                 published, sum((graph.replicas or {}).get(pod.component, 0) for graph in state.graphs)

@@ -36,6 +36,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.simulate.cluster.controller_counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
@@ -150,7 +151,8 @@ def _evens_out_round(change: CommitChange) -> bool:
     kept = replicas_of(new, new.stable)
     shrunk = [name for name, count in replicas_of(old, old.stable).items() if kept.get(name, 0) < count]
     return bool(shrunk) and all(
-        weight * (serving[name] + kept.get(name, 0)) <= 100 * serving[name]
+        weight * (serving[name] + Sizes.of(change.kind, new, name).to_candidate(kept.get(name, 0)))
+        <= 100 * serving[name]
         for name in serving.keys() & shrunk
     )
 
@@ -184,7 +186,7 @@ def intended_replicas(change: CommitChange, commit: PublishedCommit, manifest: M
     graph = state.graph(change.revision_of(manifest)) if state is not None else None
     if state is None or graph is None:
         return desired
-    sizes = {**change.kind.counts(state.accepted.controls), **(graph.replicas or {})}
+    sizes = {**change.kind.counts(controls_of(change.kind, state, graph.revision)), **(graph.replicas or {})}
     unpublished = list_scalable(manifest.value).keys() - read_applied(manifest.value).keys()
     if WHOLE in unpublished:
         return dict.fromkeys(desired, sizes[WHOLE])
@@ -484,6 +486,15 @@ def counts_wait_for_their_pods(change: CommitChange) -> str:
                 if count != own.get(name, count):
                     return f"{state.stable} has {count} replicas, but {own[name]} were written for its size"
     return ""
+
+
+def count_step_replicas(kind: Kind, state: State, step: Step, name: str, count: int) -> int:
+    """Return the replicas that a step allows. Without surge, they fill the room of stable's larger ones."""
+    replicas = step.replicas.count_out_of(count)
+    if kind.parallel is None or not state.accepted.parsed_policy.capacity.forbids_surge:
+        return replicas
+    sizes = Sizes.of(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
+    return sizes.to_candidate(sizes.to_stable(replicas, round_up=True))
 
 
 def _replica_counter(change: CommitChange, name: str) -> Callable[[State], int]:

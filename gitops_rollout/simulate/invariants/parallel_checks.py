@@ -8,10 +8,10 @@ Checks that take a `CommitChange` run on each commit of the service, and those t
 run after each step. All return a description of the violation, or an empty string.
 """
 
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from itertools import combinations
+from math import ceil
 
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.cluster.observe.replicas.published import replicas_serving
@@ -20,6 +20,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.traffic.shutdown_order import list_frontends
@@ -27,6 +28,7 @@ from gitops_rollout.simulate.controllers.dynamo_spec import components_stopped_b
 from gitops_rollout.simulate.controllers.protocol import DeathCause
 from gitops_rollout.simulate.invariants.commit_checks import (
     CommitChange,
+    count_step_replicas,
     furthest_allowed_step,
     intended_replicas,
     routed_share,
@@ -58,8 +60,8 @@ def replicas_follow_requests(change: CommitChange) -> str:
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        counts = by_component(change.ledger.needed_replicas(change.kind, new), before[revision])
-        needed = replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts)
+        counts = by_component(change.ledger.needed_replicas(change.kind, new, revision), before[revision])
+        needed = replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts, revision)
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
             left, name = after[revision].get(short[0], 0), short[0]
@@ -114,7 +116,9 @@ def by_component(counts: Thresholds, components: Iterable[str]) -> Thresholds:
     return {name: counts.get(name, counts.get(WHOLE, 0)) for name in components}
 
 
-def replicas_needed(kind: Kind, state: State, share: Fraction, counts: Thresholds) -> Thresholds:
+def replicas_needed(
+    kind: Kind, state: State, share: Fraction, counts: Thresholds, revision: str = ""
+) -> Thresholds:
     """Return the replicas of each component that a traffic share needs, less maxUnavailable."""
     policy, group = state.accepted.parsed_policy, sizing.routed_group(kind, state)
     needed = {}
@@ -124,6 +128,13 @@ def replicas_needed(kind: Kind, state: State, share: Fraction, counts: Threshold
             if policy.capacity.forbids_surge:  # a round moves at least one replica, gang or percent
                 smallest = kind.guarantees(state.accepted.controls).min_replicas.get(name, 1)
                 unavailable = max(unavailable, smallest, -(-count // 100))
+                # It moves whole replicas of either size.
+                sizes = Sizes.of(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
+                moved = max(policy.capacity.max_unavailable.rounded_down(sizes.candidate), 1)
+                if sizes.differ and revision == state.stable:
+                    unavailable = max(unavailable, sizes.to_stable(moved, round_up=True))
+                elif sizes.differ:
+                    unavailable = max(unavailable, sizes.to_candidate(1, round_up=True))
             needed[name] = max(min(1, count), int(share * count) - unavailable)
     return needed
 
@@ -134,6 +145,7 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
         return ""
     old, new = change.states
     scaled = change.kind.counts(old.accepted.controls) != change.kind.counts(new.accepted.controls)
+    scaled = scaled and (old.candidate or old.offered) == new.candidate
     before, after = _own_replicas(change, change.before), _own_replicas(change, change.after)
     revision = new.candidate or ""
     grown = [
@@ -143,9 +155,10 @@ def candidate_grows_by_merge(change: CommitChange) -> str:
     ]
     # Under Cluster proof the service grows the graph itself, up to the furthest step that is allowed.
     if grown and (step := furthest_allowed_step(change)) is not None:
-        counts = change.kind.counts(new.accepted.controls)
+        counts = change.kind.counts(controls_of(change.kind, new, revision))
         allowed = {
-            name: step.replicas.count_out_of(count) for name, count in by_component(counts, grown).items()
+            name: count_step_replicas(change.kind, new, step, name, count)
+            for name, count in by_component(counts, grown).items()
         }
         # A gang cannot be smaller than its minimum.
         for name, minimum in change.kind.guarantees(new.accepted.controls).min_replicas.items():
@@ -312,8 +325,8 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
             continue  # the Service spreads the requests of lost pods by itself
         share = after.traffic_split.plain.get(revision, Fraction(0))
         components = sorted(after.components_by_revision.get(revision, ()))
-        counts = by_component(after.assured_replicas, components)
-        for name, minimum in replicas_needed(after.kind, state, share, counts).items():
+        counts = by_component(after.assured_replicas_of(revision), components)
+        for name, minimum in replicas_needed(after.kind, state, share, counts, revision).items():
             ready = after.serving_counts.get(revision, {}).get(name, ReplicaCount()).ready
             if ready + after.lost_replicas(revision, name) < minimum:
                 return (
@@ -399,15 +412,17 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
         return ""
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
     groups = sum(after.assured_replicas.values())
-    minimum = groups - unavailable.rounded_down(groups)
-    ready: dict[str, int] = {}
-    for pod in after.pods:
-        ready[pod.component] = ready.get(pod.component, 0) + pod.ready
+    missing = unavailable.rounded_down(groups)
+    if sizing.has_no_surge_room(kind, state):  # stable gives up whole replicas, which may be larger
+        missing = max(missing, ceil(after.replica_weight(state.stable, None)))
+    minimum = groups - missing
+    ready = {pod.component: Fraction() for pod in after.pods} | after.weigh(
+        pod for pod in after.pods if pod.ready
+    )
     # Removing crashed pods costs no capacity, even if their replacements are still starting.
-    served = Counter(pod.component for pod in before.pods if pod.ready)
-    short = [
-        name
-        for name, count in sorted(ready.items())
-        if count < min(minimum - after.lost_replicas(None, name), served[name])
-    ]
+    served = after.weigh(pod for pod in before.pods if pod.ready)
+    lost = {name: Fraction(after.lost_replicas(None, name)) for name in ready}
+    for name, weight in after.weigh(after.lost_pods).items():
+        lost[name] = max(lost.get(name, weight), weight)
+    short = [name for name, count in sorted(ready.items()) if count < min(minimum - lost[name], served[name])]
     return f"{short[0]} has {ready[short[0]]} ready replicas, but needs {minimum}" if short else ""

@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.simulate.actors.review import facts_required_for_repair
 from gitops_rollout.simulate.actors.service import SimulatedService
 from gitops_rollout.simulate.invariants.catalog import CHECKED, KEEPS_TO_STEP, PROVEN, ROLLBACK_ENDS, SOAKS
-from gitops_rollout.simulate.invariants.commit_checks import uses_cluster_proof
+from gitops_rollout.simulate.invariants.commit_checks import count_step_replicas, uses_cluster_proof
 from gitops_rollout.simulate.invariants.definition import Invariant
 from gitops_rollout.simulate.repository import MAIN
 
@@ -102,7 +102,8 @@ def _exceeds_step(service: SimulatedService, state: State, step: Step) -> bool:
     minimums = kind.guarantees(state.accepted.controls).min_replicas
     partition = state.partition or {}
     return any(
-        count - partition.get(name, count) > max(step.replicas.count_out_of(count), minimums.get(name, 1))
+        count - partition.get(name, count)
+        > max(count_step_replicas(kind, state, step, name, count), minimums.get(name, 1))
         for name, count in kind.counts(state.accepted.controls).items()
     )
 
@@ -162,7 +163,7 @@ def gate_stays_within_step(service: SimulatedService) -> str:
         moved, count = gate.counts.get(name, partition) - partition, gate.counts.get(name, partition)
         if (
             step is not None
-            and moved > step.replicas.count_out_of(count)
+            and moved > count_step_replicas(_kind(service, plan.state), plan.state, step, name, count)
             and partition < lowest_so_far.get(name, count)
         ):
             return f"{gate.step} moves {moved} of {count} replicas"

@@ -15,8 +15,10 @@ from math import ceil
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.values import read_count
+from gitops_rollout.rollout.state.gate import changes_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.simulate.cluster.gateway import NOWHERE, Shares
@@ -183,6 +185,9 @@ def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapsh
         return ""
     ready = _routed_replicas(after, state.stable)
     desired = _assured_routed_replicas(after)
+    if changes_counts(after.kind, state, state.stable):  # the live objects count replicas of both sizes
+        own = stable_counts(after.kind, state)
+        desired = min(desired, own.get(after.routed_component or "", own.get(WHOLE, desired)))
     if ready >= desired // 2 or after.routed_count(state.candidate).ready <= share * ready:
         return ""
     return f"all traffic returns to {ready} of {desired} replicas"

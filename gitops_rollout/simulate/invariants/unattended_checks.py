@@ -11,6 +11,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import replicas_of
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, stable_counts
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, _replaces_dead_stable, routed_share
 from gitops_rollout.simulate.invariants.parallel_checks import by_component, replicas_needed
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
@@ -55,7 +56,10 @@ def _describe_advance(change: CommitChange, old: State, new: State) -> str:
 def _kept_by_stable(change: CommitChange, state: State) -> Thresholds:
     if state.candidate is None:
         return {}
-    return replicas_of(state, state.stable) if change.kind.parallel else state.partition or {}
+    if change.kind.parallel is None:
+        return state.partition or {}
+    running = replicas_of(state, state.stable)
+    return {name: Sizes.of(change.kind, state, name).to_candidate(count) for name, count in running.items()}
 
 
 def _share_beyond(change: CommitChange, state: State, kept: Thresholds) -> Fraction:
@@ -130,8 +134,10 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
 
 def _can_stable_carry(change: CommitChange, cluster: WorldSnapshot, state: State) -> bool:
     serving = cluster.serving_counts.get(state.stable, {})
-    counts = by_component(change.kind.counts(state.accepted.controls), serving)
-    needed = replicas_needed(change.kind, state, routed_share(change.after, state.stable), counts)
+    counts = by_component(stable_counts(change.kind, state), serving)
+    needed = replicas_needed(
+        change.kind, state, routed_share(change.after, state.stable), counts, state.stable
+    )
     return all(serving[name].ready >= count for name, count in needed.items())
 
 

@@ -54,7 +54,7 @@ WARNING_CASES = [
     ("42", "ms-above", "ms-above", ["PAUSED_BY_PARTITION"]),
     ("42", "ms-equal", "ms-equal", ["PAUSED_BY_PARTITION"]),
     ("42", "ms-zero", "ms-zero", []),
-    ("47", "before", "after", ["COMBINED_CHANGE", "NO_NEW_GROUPS"]),
+    ("47", "before", "after", ["COUNT_DEFERRED", "NO_NEW_GROUPS"]),
 ]
 
 POD = "spec.template.roles[0].entryTemplate"

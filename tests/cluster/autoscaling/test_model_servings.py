@@ -3,7 +3,7 @@
 import yaml
 
 from gitops_rollout.report.workload_status import status_of
-from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, HPA, NEW, OLD
+from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, HPA, NEW, OLD, WORKLOAD
 from tests.servers.autoscaling import HPAS
 
 
@@ -59,3 +59,23 @@ def test_autoscaler_outside_the_source_holds_the_first_gate(start):
     assert "keep only one of them" in status_of(stage.turn()).message
     stage.server.ask("DELETE", f"{HPAS.format(stage.namespace)}/chat")
     scenario.until(stage.gates)
+
+
+def test_limits_for_larger_groups_wait_until_the_autoscaler_moves(start):
+    def sized(image, gpus):
+        return WORKLOAD.replace(f'"{OLD}"', f'"{image}", resources: {{limits: {{nvidia.com/gpu: {gpus}}}}}')
+
+    def maximum():
+        return scenario.stage.live("HorizontalPodAutoscaler", "chat")["spec"]["maxReplicas"]
+
+    scenario = start({"chat.yaml": sized(OLD, 1)})
+    scenario.demand = 6
+    scenario.rest().until(lambda: scenario.sizes == {OLD: 6})
+    smaller = HPA.replace("minReplicas: 2", "minReplicas: 1").replace("maxReplicas: 9", "maxReplicas: 3")
+    scenario.commit({"chat.yaml": sized(NEW, 3), "autoscaler.yaml": smaller})
+    scenario.until(scenario.stage.gates)
+    assert (scenario.sizes, maximum()) == ({OLD: 6}, 9)
+    assert (scenario.step().sizes, maximum()) == ({OLD: 6, NEW: 1}, 9)
+    scenario.demand = 2
+    assert (scenario.rest().sizes, scenario.autoscaler, maximum()) == ({NEW: 2}, (NEW, 1), 3)
+    assert max(sizes.get(NEW, 0) for sizes in scenario.history) == 2

@@ -73,12 +73,14 @@ def forecast_room(  # noqa: PLR0913
     get_if_allowed: Callable[[str, str, str, str], Live] = lambda *_: None,
     leaves_gap: bool = False,
     pending_since: str = "",
+    started: Thresholds | None = None,
 ) -> RoomForecast:
     """Judge replacing some replicas of stable, counted with the keys of `kind.counts`, by the successor's.
 
     Without `get_if_allowed`, Cluster Autoscaler goes unnoticed. With `leaves_gap`, the successors are created
     only after stable's pods have gone, so a rank in the scheduler's queue does not help them. `pending_since`
-    is the creation time of successors that are in that queue already.
+    is the creation time of successors that are in that queue already. `started` counts the successors, if
+    they differ in size from the replaced replicas.
     """
     kind = kind_named(successor.key.kind)
     if kind is None or not any(list_pod_sets(successor)):
@@ -86,7 +88,15 @@ def forecast_room(  # noqa: PLR0913
     running = [pod for pod in stable_pods if is_active(pod) and node_of(pod)]
     try:
         return _Round(
-            list_if_allowed, get_if_allowed, kind, successor, running, replaced, leaves_gap, pending_since
+            list_if_allowed,
+            get_if_allowed,
+            kind,
+            successor,
+            running,
+            replaced,
+            leaves_gap,
+            pending_since,
+            started,
         ).forecast()
     except _NotListed as error:
         return RoomForecast(unchecked=str(error))
@@ -104,6 +114,7 @@ class _Round:
     replaced: Thresholds
     leaves_gap: bool
     pending_since: str
+    started: Thresholds | None
 
     def forecast(self) -> RoomForecast:
         if unknown := self._explain_unknown_nodes():
@@ -162,7 +173,7 @@ class _Round:
         # Autoscaled groups are counted in percent.
         existing = {unit: len(members) for unit, members in self._replicas.items()}
         counts = {unit: min(count, existing.get(unit, count)) for unit, count in self.replaced.items()}
-        templates = list_started(self.successor, counts)
+        templates = list_started(self.successor, self.started or counts)
         return [as_admitted(template, self.stable_pods, written) for template in templates]
 
     @cached_property

@@ -21,6 +21,7 @@ from gitops_rollout.rollout.state.gate import REPLICAS, Gate
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 
 
@@ -87,7 +88,7 @@ def _stable_scale_down_lines(context: GateContext, gate: Gate) -> list[str]:
             else state
         )
         stable_replicas = sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition or {})
-    current = {**kind.counts(state.accepted.controls), **graphs.replicas_of(state, state.stable)}
+    current = {**stable_counts(kind, state), **graphs.replicas_of(state, state.stable)}
     return [
         f"- {graphs.graph_name_of(state, state.stable, component) or state.stable} then keeps {count} "
         f"of its {current[component]} {'replicas' if component == WHOLE else component}"

@@ -12,7 +12,7 @@ present exactly if the source sets them.
 from collections.abc import Collection
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS, KthenaBehavior
@@ -204,6 +204,12 @@ def explicit_role_counts(controls: Object) -> Thresholds:
     return {
         name: role_replicas(controls, name) for name, role in roles.items() if "replicas" in mapping(role)
     }
+
+
+def with_role_counts(controls: Object, counts: Thresholds) -> Object:
+    for name in mapping(controls.get("roles")).keys() & counts.keys():
+        controls = with_at(controls, ("roles", name, "replicas"), counts[name])
+    return controls
 
 
 def unit_counts(controls: Object) -> Thresholds:

@@ -45,6 +45,7 @@ from gitops_rollout.rollout.state.router_state import is_router_change, is_stabl
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, pacing
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing, stable_capacity
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
@@ -224,6 +225,8 @@ def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None
     # A round without surge has set the weight for stable's new size, which may not be applied yet.
     kept = graphs.replicas_of(state, state.stable) if builder.policy.capacity.forbids_surge else {}
     stable_ready = {name: min(count, kept.get(name, count)) for name, count in stable_ready.items()}
+    for name, count in stable_ready.items():
+        stable_ready[name] = Sizes.of(inputs.kind, state, name).to_candidate(count, round_up=True)
     # Each share is the candidate's ready replicas as a percentage of the component's desired count. min()
     # covers a shortage on both sides: with 4 desired but only 1 ready on each revision, they share the
     # overload evenly, at 50 % instead of 25 %.

@@ -7,11 +7,11 @@ shrink once a step is taken, because stable's count then falls whenever the cand
 An update in place follows only the number of groups: see `follow_group_count`.
 """
 
-from collections.abc import Mapping
 from dataclasses import replace
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts, with_own_totals
 from gitops_rollout.kinds.autoscalers.targets import scale_target_name
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases.settle import settle
@@ -22,9 +22,10 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput
+from gitops_rollout.rollout.state.kept_fields import Limits
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies import autoscaling, graphs
+from gitops_rollout.rollout.strategies import autoscaling, graphs, own_sizes
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
 _COUNT_UNKNOWN = (
@@ -161,27 +162,49 @@ def _resize(inputs: PublishedPlanInput, builder: PlanBuilder, record: Autoscalin
     if any(name not in scales for name in record.components):
         return builder
     old_totals = observed_counts(state.accepted.controls)
+    old_own = observed_counts(own_sizes.controls_of(inputs.kind, state, state.stable))
     totals = dict(old_totals)
+    own_totals = {}
+    is_moved = autoscaling.scaled_revision(state) != state.stable
     demands: dict[str, Demand | None] = {}
     for name, old_demand in record.components.items():
-        old_total = old_totals.get(name, 0)
+        # The load is measured in the replicas of the revision that the autoscaler scales.
+        old_total = (old_totals if is_moved else old_own).get(name, 0)
+        own, new = (
+            autoscaling.find_limits(state, revision, name) for revision in (state.stable, record.revision)
+        )
+        limits = new if is_moved else own
+        live = (
+            replace(scales[name], minimum=limits.minimum, maximum=limits.maximum) if limits else scales[name]
+        )
         if old_demand is None or state.candidate is None:
-            total, demand = _estimate_before_steps(old_total, scales[name])
+            total, demand = _estimate_before_steps(old_total, live)
         else:
-            total, demand = _estimate_during_steps(state, name, old_demand, old_total, scales[name])
+            total, demand = _estimate_during_steps(state, name, old_demand, old_total, live)
+        if own and new:
+            own_totals[name] = old_own.get(name, total) if is_moved else total
+            total = total if is_moved else _convert_total(total, own, new)
         totals[name] = total
         demands[name] = demand
     builder = builder.with_state(autoscaling=replace(record, components=demands))
-    if totals == old_totals:
+    controls = with_own_totals(
+        with_observed_counts(state.accepted.controls, totals), state.stable, own_totals
+    )
+    if controls == state.accepted.controls:
         return builder
-    return _scale_step(inputs, builder, totals)
+    return _scale_step(inputs, builder, controls)
 
 
-def _scale_step(inputs: PublishedPlanInput, builder: PlanBuilder, totals: Mapping[str, int]) -> PlanBuilder:
+def _convert_total(total: int, own: Limits, new: Limits) -> int:
+    """Return the new replicas that do the work of stable's. The two maximums show how they compare."""
+    converted = -(-total * new.maximum // max(own.maximum, 1))
+    return max(min(converted, new.maximum), new.minimum, 1)
+
+
+def _scale_step(inputs: PublishedPlanInput, builder: PlanBuilder, controls: Object) -> PlanBuilder:
     """Scale the current step to new totals, unless the candidate's traffic has to fall first."""
     before = builder.state
     strategy = strategy_of(inputs.kind)
-    controls = with_observed_counts(before.accepted.controls, totals)
     builder, must_wait = strategy.requests_first(inputs, builder, controls)
     if must_wait:
         return replace(builder, waits_for_scaling=True)

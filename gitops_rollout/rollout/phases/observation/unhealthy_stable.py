@@ -19,6 +19,7 @@ from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.traffic import stable_capacity
 from gitops_rollout.rollout.transitions import Transition, classify_gate
 
@@ -54,7 +55,7 @@ def is_stable_down(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether stable has no ready replica of a component that it should run."""
     controls = builder.state.accepted.controls
     ready = ready_units(inputs.kind, controls, inputs.observation, builder.state.stable)
-    desired = inputs.kind.counts(controls)
+    desired = stable_counts(inputs.kind, builder.state)
     return any(not count and desired.get(component, 1) for component, count in ready.items())
 
 

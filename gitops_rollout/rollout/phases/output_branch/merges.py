@@ -25,7 +25,7 @@ from gitops_rollout.rollout.state.model import Approval, Withdraw
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_router_change, manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.strategies import pacing
+from gitops_rollout.rollout.strategies import own_sizes, pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing
@@ -185,7 +185,7 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
         builder = _apply_step_gate(inputs, _resume(builder), gate)
     if is_diverted and builder.rolling_out:
         builder = replace(builder, state=rounds.with_diversion(builder.state))
-    return builder
+    return replace(builder, state=own_sizes.with_current_counts(inputs.kind, builder.state))
 
 
 def _resume(builder: PlanBuilder) -> PlanBuilder:

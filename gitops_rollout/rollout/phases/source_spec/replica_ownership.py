@@ -19,7 +19,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.kinds.autoscalers.counts import with_observed_of
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -42,14 +42,14 @@ def controls_with_retained_counts(
     Example: `replicas: 8` is published, and the user deletes that line. The result still has 8.
     """
     counts = kind.written_counts(published_controls)
-    controls = with_observed_counts(controls, observed_counts(published_controls))
-    if _leaves_all_counts(kind, policy):
+    controls = with_observed_of(controls, published_controls)
+    if leaves_all_counts(kind, policy):
         retained = {name: count for name, count in counts.items() if count != DEFAULT_REPLICAS}
         return kind.with_counts(kind.without_replicas(controls), retained)
     return kind.with_counts(controls, retained_counts(kind, controls, counts))
 
 
-def _leaves_all_counts(kind: Kind, policy: Policy) -> bool:
+def leaves_all_counts(kind: Kind, policy: Policy) -> bool:
     """Return whether the policy leaves every count to the cluster.
 
     Of parallel graphs it leaves only those with a scaling adapter: nothing else could size a new graph.
@@ -72,10 +72,10 @@ def describe_retained_counts(kind: Kind, policy: Policy, controls: Object, publi
     counts = kind.written_counts(controls_with_retained_counts(kind, policy, controls, published_controls))
     accounted_for = kind.written_counts(controls).keys() | kind.adapter_components(controls)
     retained = {name: count for name, count in counts.items() if name not in accounted_for}
-    if _leaves_all_counts(kind, policy) or not retained:
+    if leaves_all_counts(kind, policy) or not retained:
         return ""
     return (
-        f"the source no longer sets a count: {_format_counts(retained)} stays published. To scale to the "
+        f"the source no longer sets a count: {format_counts(retained)} stays published. To scale to the "
         f"default write {DEFAULT_REPLICAS}; if an autoscaler owns it, write `replicasFrom: "
         "Cluster` into its policy"
     )
@@ -84,7 +84,7 @@ def describe_retained_counts(kind: Kind, policy: Policy, controls: Object, publi
 def controls_as_published(kind: Kind, policy: Policy, controls: Object, published_controls: Object) -> Object:
     """Return the controls with the counts that a pass would publish, for use in comparisons."""
     retained = kind.written_counts(controls_with_retained_counts(kind, policy, controls, published_controls))
-    if not _leaves_all_counts(kind, policy):
+    if not leaves_all_counts(kind, policy):
         return kind.with_counts(controls, retained)
     return kind.with_counts(kind.without_counts(controls, kind.written_counts(controls).keys()), retained)
 
@@ -94,7 +94,7 @@ def warn_of_unknown_count(kind: Kind, policy: Policy, controls: Object, impact: 
     written = kind.written_counts(controls)
     restart = {component.name for component in impact.components if component.verdict is Verdict.RESTART}
     names = sorted((kind.adapter_components(controls) - written.keys()) & restart)
-    all_unknown = _leaves_all_counts(kind, policy) and not written
+    all_unknown = leaves_all_counts(kind, policy) and not written
     if not restart or not (names or all_unknown):
         return impact
     which = "" if all_unknown else f" of {', '.join(names)}"
@@ -114,7 +114,7 @@ def describe_planned_edit(kind: Kind, text: Object, old: Object, new: Object) ->
     if not edited:
         return ""
     return (
-        f"{_format_counts(edited)} scales nothing, because the graph's planner owns the count. Change "
+        f"{format_counts(edited)} scales nothing, because the graph's planner owns the count. Change "
         "`min_endpoint` or `max_gpu_budget` in the planner's configuration, or give the planner `replicas: 0`"
     )
 
@@ -161,7 +161,7 @@ def is_release_due(kind: Kind, state: State) -> bool:
 
 
 def _cluster_owns_replicas(kind: Kind, state: State) -> bool:
-    return _leaves_all_counts(kind.under(state.strategy), state.accepted.parsed_policy)
+    return leaves_all_counts(kind.under(state.strategy), state.accepted.parsed_policy)
 
 
 def _released_components(state: State, component: str) -> tuple[str, ...]:
@@ -248,7 +248,7 @@ def note_initial_owner(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
 
 def _note_cluster_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     counts = counts_to_release(kind, builder.state)
-    written = _format_counts(counts)
+    written = format_counts(counts)
     consequence = (
         f"{written} stays published until you confirm its new owner in the gate `{REPLICAS}`"
         if counts
@@ -260,7 +260,7 @@ def _note_cluster_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     if not fixed:
         return builder
     message = (
-        f"{_format_counts(fixed)}: Git still owns the replicas of roles, so a sync reverts any other "
+        f"{format_counts(fixed)}: Git still owns the replicas of roles, so a sync reverts any other "
         "scaling of a role"
     )
     return builder.note("ROLE_REPLICAS_WRITTEN", message)
@@ -271,7 +271,7 @@ def _note_source_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     if not counts:
         return builder
     message = (
-        f"its policy has replicasFrom: Source again: {_format_counts(counts)} replaces the count of any "
+        f"its policy has replicasFrom: Source again: {format_counts(counts)} replaces the count of any "
         "autoscaler"
     )
     return builder.note("REPLICAS_WRITTEN", message)
@@ -298,5 +298,5 @@ def _note_defaulted_counts(kind: Kind, builder: PlanBuilder, previous: State) ->
     return builder.note("REPLICAS_DEFAULTED", message)
 
 
-def _format_counts(counts: Thresholds) -> str:
+def format_counts(counts: Thresholds) -> str:
     return ", ".join(f"{replicas_path(name)} {count}" for name, count in sorted(counts.items()))

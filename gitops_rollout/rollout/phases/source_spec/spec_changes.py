@@ -10,6 +10,7 @@ shows what is still unconfirmed, and merging it confirms that the update has end
 """
 
 from dataclasses import replace
+from functools import partial
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
@@ -17,13 +18,14 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.own_counts import with_own_counts
 from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
 from gitops_rollout.rollout.phases import fix_forward
-from gitops_rollout.rollout.phases.source_spec import replica_ownership
+from gitops_rollout.rollout.phases.source_spec import replica_ownership, resizing
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import rollout_steps
@@ -72,10 +74,10 @@ def track_deletion(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def accept_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:
     """Accept the source's controls. During a rollout, hold back those that would update unapproved pods."""
     state, kind = builder.state, inputs.kind
-    old, new = state.accepted.controls, _acceptable_controls(inputs, builder, spec)
+    old = state.accepted.controls
+    wanted, new = resizing.apply_sizes(inputs, builder, spec, partial(_hold_back, inputs, builder))
     kept_counts_note = replica_ownership.describe_retained_counts(kind, builder.policy, spec.controls, old)
     builder = builder.note("REPLICAS_KEPT", kept_counts_note) if kept_counts_note else builder
-    wanted = _with_retained_counts(inputs, builder, spec)
     if new != wanted:
         why = _HELD_BY_ROLLOUT if state.candidate is not None else _HELD_BY_ABORT
         builder = builder.note("CONTROLS_HELD", f"{_differing_fields(inputs, builder, new, wanted)}: {why}")
@@ -160,9 +162,11 @@ def scale_down(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     components_in_use = {
         name for revision in revisions if revision is not None for name in kind.components(revision.text)
     }
-    old, new = state.accepted.controls, kind.retain(state.accepted.controls, spec.controls, components_in_use)
+    _, new = resizing.apply_sizes(inputs, builder, spec, lambda _, controls: controls)
+    old = state.accepted.controls
+    new = kind.retain(old, new, components_in_use)
     refused = kind.check_update(builder.history[state.stable].text, old, spec)
-    before, after = kind.effective_controls(old), kind.effective_controls(new)
+    before, after = (kind.effective_controls(with_own_counts(controls, {})) for controls in (old, new))
     if refused or before == after or not _only_lowers(before, after):
         return builder
     return builder.with_state(accepted=replace(state.accepted, controls=new))
@@ -192,10 +196,9 @@ def end_attempt_if_stable_wanted(inputs: PlanInput, builder: PlanBuilder, *, abo
     return end_attempt(builder)
 
 
-def _acceptable_controls(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Object:
+def _hold_back(inputs: PlanInput, builder: PlanBuilder, old: Object, controls: Object) -> Object:
     """Return the source's controls without the changes that have to wait."""
-    state, controls = builder.state, _with_retained_counts(inputs, builder, spec)
-    old = state.accepted.controls
+    state = builder.state
     if state.is_replacing_load:  # further replicas are meant for the successor
         wanted = inputs.kind.counts(controls)
         kept = {name: count for name, count in inputs.kind.counts(old).items() if wanted.get(name, 0) > count}
@@ -220,13 +223,6 @@ def _is_empty_rollback(inputs: PlanInput, builder: PlanBuilder) -> bool:
         strategy_of(inputs.kind).one_object
         and not has_replicas
         and routing.is_reverting_replicas(builder.state)
-    )
-
-
-def _with_retained_counts(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Object:
-    """Return the source's controls, plus the replica counts that may only be dropped through a gate."""
-    return replica_ownership.controls_with_retained_counts(
-        inputs.kind, builder.policy, spec.controls, builder.state.accepted.controls
     )
 
 
@@ -413,9 +409,8 @@ def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revis
     kind, history = inputs.kind, builder.history
     digest = history.new_digest(kind, spec.text)
     revision_id = unused_revision_id(history, digest)
-    workload_label = (
-        None if kind.labels_by_component(_acceptable_controls(inputs, builder, spec)) else revision_id
-    )
+    controls = _hold_back(inputs, builder, builder.state.accepted.controls, spec.controls)
+    workload_label = None if kind.labels_by_component(controls) else revision_id
     labels = build_pod_labels(kind, history[builder.state.stable], spec.text, workload_label)
     policy = inputs.desired.policy or builder.policy
     if needs_revision_labels(kind, policy, spec.text):

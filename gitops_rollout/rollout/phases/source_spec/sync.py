@@ -9,7 +9,7 @@ traffic to replicas that serve already.
 from dataclasses import replace
 
 from gitops_rollout.rollout.phases.settle import settle, with_accepted_strategy
-from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, spec_changes
+from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, resizing, spec_changes
 from gitops_rollout.rollout.phases.source_spec.policy_changes import accept_policy
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput
@@ -72,7 +72,9 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
     builder = accept_policy(inputs, builder)
     inputs = with_accepted_strategy(inputs, builder)
     builder = spec_changes.offer_wanted_revision(inputs, builder, spec)
+    builder = resizing.record_sizes(inputs, builder, spec)
     builder = spec_changes.accept_controls(inputs, builder, spec) if with_controls else builder
+    builder = resizing.note_waiting_counts(inputs, builder, spec)
     return replica_ownership.prune_released(inputs.kind, builder)
 
 

@@ -15,6 +15,7 @@ from gitops_rollout.rollout.state.gate import (
     Gate,
     build_approval_gate,
     build_step_gate,
+    changes_counts,
     current_step,
     remaining_stages,
     rollout_steps,
@@ -109,12 +110,18 @@ class OrdinalGates:
         state, bounds = self.state, self.bounds
         offered_again = state.phase is RolloutPhase.ROLLING_OUT
         current = (state.partition or {}) if offered_again else self._candidate_partition()
+        # With another count, the former candidate's ordinals are no longer a share that was approved.
+        is_recounted = changes_counts(self.kind, state, state.candidate or state.stable)
         for stage in build_stages(rollout_steps(self.kind, state), bounds.counts):
             # Skip the steps that are smaller than the replicas which are already updated.
             if not is_at_or_below(stage.partition, current):
                 continue
             floored = bounds.clamp(stage.partition)
-            partition = lowest_partition(current, floored) if offered_again else {**floored, **current}
+            partition = (
+                lowest_partition(current, floored)
+                if offered_again or is_recounted
+                else {**floored, **current}
+            )
             # The gate must take over replicas or update some, unless the workload is scaled to zero.
             if current or is_lower(partition, bounds.counts) or not any(bounds.counts.values()):
                 return self._step_gate(stage, partition)

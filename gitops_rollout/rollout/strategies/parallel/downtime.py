@@ -12,6 +12,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 
 
 def find_workers(kind: Kind, spec: Spec) -> tuple[str, ...]:
@@ -55,5 +56,6 @@ def must_stop_stable(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> b
     stable = builder.history.get(state.stable)
     if not builder.policy.capacity.accepts_downtime or graph.workers or stable is None:
         return False
-    spec = builder.history.spec(inputs.key, stable.text, state.accepted.controls)
-    return may_stop_stable(inputs.kind, builder.policy, spec)
+    controls = (controls_of(inputs.kind, state, revision) for revision in (state.stable, graph.revision))
+    specs = (builder.history.spec(inputs.key, stable.text, each) for each in controls)
+    return any(may_stop_stable(inputs.kind, builder.policy, spec) for spec in specs)

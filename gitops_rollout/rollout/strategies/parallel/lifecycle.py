@@ -26,6 +26,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
 from gitops_rollout.rollout.traffic import draining, own_routes, stepwise_return
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
@@ -352,8 +353,9 @@ def _fit_surge(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
         if max_surge is None or name not in needed or name not in stable:
             continue
         limit = counts[name] + max_surge
-        stable[name] = min(stable[name], max(needed[name], limit - wanted))
-        partition[name] = counts[name] - min(wanted, max(1, limit - stable[name]))
+        sizes = Sizes.of(kind, state, name)
+        stable[name] = min(stable[name], max(needed[name], sizes.to_stable(limit - wanted)))
+        partition[name] = counts[name] - min(wanted, max(1, limit - sizes.to_candidate(stable[name])))
     partition = dict(replica_bounds(kind, history, state).round_up_candidate(partition))
     builder = builder.with_partition(partition, state.lowest_partition or partition)
     return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable))

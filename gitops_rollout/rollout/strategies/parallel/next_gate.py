@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.gate import (
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, is_lower
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
@@ -110,7 +111,11 @@ def weight_during_round(kind: Kind, history: History, state: State, gate: Gate) 
         return weight
     stable = sizing.stable_replicas_beside(kind, history, state, gate.partition or {})
     serving = graphs.replicas_of(state, state.candidate)
-    shares = [100 * count // (count + stable[name]) for name, count in serving.items() if stable.get(name)]
+    shares = [
+        100 * count // (count + Sizes.of(kind, state, name).to_candidate(stable[name], round_up=True))
+        for name, count in serving.items()
+        if stable.get(name)
+    ]
     step_weight = 100 if step.traffic.weight is None else step.traffic.weight
     return max(weight, min(min(shares, default=0), step_weight))
 

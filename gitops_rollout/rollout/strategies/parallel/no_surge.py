@@ -15,18 +15,20 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.gate import changes_counts
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.own_sizes import Sizes
 
 
 @dataclass(frozen=True, slots=True)
 class Budget:
-    """The limits of a component whose replicas move from one revision to the other."""
+    """The limits of a component whose replicas move from one revision to the other, in new replicas."""
 
     count: int
     unavailable: int
     """How many replicas may be moving at once."""
     smallest: int
-    """The fewest replicas with which a revision serves."""
+    """The room that stable needs to serve."""
 
     def is_last_round(self, candidate: int) -> bool:
         """Return whether the candidate can only grow if stable stops."""
@@ -34,7 +36,7 @@ class Budget:
 
     def fits_one_round(self, candidate: int) -> bool:
         """Return whether all of stable's remaining replicas may be missing at once."""
-        return self.count - candidate <= self.unavailable
+        return self.count - candidate <= max(self.unavailable, self.smallest)
 
     def stable_minimum(self, replaced: int) -> int:
         """Return the replicas that stable keeps when the candidate does the work of `replaced` others."""
@@ -53,13 +55,22 @@ def find_budgets(kind: Kind, state: State) -> dict[str, Budget]:
     budgets = {}
     for name, count in kind.counts(state.accepted.controls).items():
         smallest = max(1, minimums.get(name, 1))
+        kept = Sizes.of(kind, state, name).to_candidate(smallest, round_up=True)
         if state.stops_stable_first:
             budgets[name] = Budget(count, unavailable=count, smallest=0)
-        elif count >= 2 * smallest:
-            # A round must be able to start the candidate, and to move 1% of the traffic.
-            unavailable = max(capacity.max_unavailable.rounded_down(count), smallest, -(-count // 100))
-            budgets[name] = Budget(count, min(unavailable, count - smallest), smallest)
+        elif count >= kept + smallest:
+            # A round must be able to start the candidate, to free a replica, and to move 1% of the traffic.
+            unavailable = max(capacity.max_unavailable.rounded_down(count), smallest, kept, -(-count // 100))
+            budgets[name] = Budget(count, min(unavailable, count - kept), kept)
     return budgets
+
+
+def list_resized(kind: Kind, state: State) -> dict[str, int]:
+    """Return stable's full size of each component that makes room for replicas of another size."""
+    if state.stops_stable_first or not changes_counts(kind, state, state.stable):
+        return {}
+    sizes = {name: Sizes.of(kind, state, name) for name in find_budgets(kind, state)}
+    return {name: size.stable for name, size in sizes.items() if size.differ}
 
 
 def needs_last_replicas(kind: Kind, state: State, partition: Thresholds) -> bool:

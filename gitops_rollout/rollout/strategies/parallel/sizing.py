@@ -20,6 +20,7 @@ from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.strategies.parallel import no_surge
 
 _LAST_FORMAT_THAT_SHRANK_EARLY = 3
@@ -30,11 +31,17 @@ def parallel_bounds(kind: Kind, history: History, state: State, revision: str | 
 
     They cover every component that is neither scaled by the cluster nor shared with stable.
     """
-    full_size, floors = full_replicas(kind, history, state, revision), kind.floors(state.accepted.controls)
+    full_size = full_replicas(kind, history, state, revision)
+    floors = kind.floors(controls_of(kind, state, revision))
     unshared = graphs.unshared_components(state, full_size)
     counts = {name: count for name, count in full_size.items() if name in unshared}
     smallest = kind.guarantees(state.accepted.controls).min_replicas
-    return ReplicaBounds(counts, {name: floors.get(name, 0) for name in counts}, min_candidate=smallest)
+    return ReplicaBounds(
+        counts,
+        {name: floors.get(name, 0) for name in counts},
+        min_candidate=smallest,
+        stable_counts=no_surge.list_resized(kind, state),
+    )
 
 
 def cluster_scaled_components(kind: Kind, text: Object, controls: Object) -> frozenset[str]:
@@ -46,7 +53,7 @@ def cluster_scaled_components(kind: Kind, text: Object, controls: Object) -> fro
 
 def full_replicas(kind: Kind, history: History, state: State, revision: str | None) -> dict[str, int]:
     """Return a revision's replicas at full size, without the components that the cluster scales."""
-    recorded, controls = history.get(revision), state.accepted.controls
+    recorded, controls = history.get(revision), controls_of(kind, state, revision)
     if recorded is None or kind.parallel is None:
         return {}
     scaled = cluster_scaled_components(kind, recorded.text, controls)
@@ -81,12 +88,13 @@ def stable_replicas_needed(
         if name not in unshared:
             continue
         share = count - _count_replaced(kind, state, name, count)
+        floor = Sizes.of(kind, state, name).to_stable(floors.get(name, 0), round_up=True)
         unavailable = (
             policy.capacity.max_unavailable.rounded_down(count) if allow_unavailable and weight < 100 else 0
         )
         kept = count if policy.capacity.keep_stable else min(count, 1)
         min_while_serving = kept if weight < 100 else 0
-        needed = max(min(floors.get(name, 0), count), share - unavailable, min_while_serving)
+        needed = max(min(floor, count), share - unavailable, min_while_serving)
         result[name] = max(needed, smallest.get(name, 0)) if needed else 0
     return result
 
@@ -102,7 +110,7 @@ def may_use_unavailable(state: State, partition: Thresholds, target: Thresholds)
 
 
 def _count_replaced(kind: Kind, state: State, component: str, count: int) -> int:
-    """Return how many of a component's replicas the candidate's traffic frees on stable.
+    """Return how many of stable's `count` replicas of a component the candidate's traffic frees.
 
     Weights are whole percentages: 1 of 6 replicas carries 16%, which frees none. If `maxSurge` then left no
     room for the next replica, the rollout would never end, so that rounding is undone.
@@ -112,7 +120,9 @@ def _count_replaced(kind: Kind, state: State, component: str, count: int) -> int
     if max_surge is None or not weight:
         return freed
     within_weight = (count * (weight + 1) - 1) // 100
-    for_room = graphs.replicas_of(state, state.candidate).get(component, 0) + 1 - max(max_surge, 1)
+    sizes = Sizes.of(kind, state, component)
+    published = graphs.replicas_of(state, state.candidate).get(component, 0)
+    for_room = sizes.to_stable(published) if sizes.differ else published + 1 - max(max_surge, 1)
     return max(freed, min(within_weight, for_room))
 
 
@@ -151,6 +161,9 @@ def component_surge(kind: Kind, state: State, name: str) -> int | None:
     count = kind.counts(state.accepted.controls).get(name, 0)
     smallest = kind.guarantees(state.accepted.controls).min_replicas.get(name, 0)
     max_surge = allowed_surge(kind, state, count)
+    if max_surge is not None and (sizes := Sizes.of(kind, state, name)).differ:
+        # The candidate must be able to replace a whole replica of stable.
+        max_surge = max(max_surge, sizes.to_candidate(max(1, smallest), round_up=True))
     # Neither object can run fewer than its smallest count, and traffic moves by at least 1%.
     return max_surge and max(max_surge, smallest, -(-count // 100))
 
@@ -186,11 +199,16 @@ def stable_replicas_after_step(
     candidate = candidate_replicas(kind, history, state, partition)
     result = {}
     for name, needed_count in needed.items():
-        max_surge = allowed_surge(kind, state, counts[name])
+        sizes = Sizes.of(kind, state, name)
+        max_surge = (
+            component_surge(kind, state, name) if sizes.differ else allowed_surge(kind, state, counts[name])
+        )
         # The replicas that fit next to the candidate. Stable never grows here, and lack of room shrinks it
         # only as far as `maxUnavailable` allows.
-        room = needed_count if max_surge is None else counts[name] + max_surge - candidate.get(name, 0)
-        result[name] = min(running.get(name, counts[name]), needed_count, max(minimum[name], room))
+        room = needed_count
+        if max_surge is not None:
+            room = sizes.to_stable(counts[name] + max_surge - candidate.get(name, 0))
+        result[name] = min(running.get(name, sizes.stable), needed_count, max(minimum[name], room))
     if no_surge.needs_last_replicas(kind, state, partition):
         return dict.fromkeys(result, 0)
     return result | stable_replicas_beside(kind, history, state, partition)
@@ -211,18 +229,24 @@ def stable_replicas_beside(
         budget = budgets[name]
         # A component that the candidate lacks, such as a renamed one, shrinks in proportion.
         proportional = -(-budget.count * max_candidate_share(kind, history, state, partition) // 100)
-        left = budget.count - candidate.get(name, proportional)
+        sizes = Sizes.of(kind, state, name)
+        left = sizes.to_stable(sizes.candidate - candidate.get(name, proportional))
         # The candidate is too large for the budget if a user has scaled it by hand.
-        minimum = _stable_minimum(kind, history, state, name, budget)
+        minimum = sizes.to_stable(_stable_minimum(kind, history, state, name, budget))
         result[name] = max(left, min(running[name], minimum))
     return result
 
 
 def _stable_minimum(kind: Kind, history: History, state: State, name: str, budget: no_surge.Budget) -> int:
-    """Return the replicas that stable must keep while the candidate's next ones start."""
+    """Return the partition that stable must keep while the candidate's next replicas start."""
+    sizes = Sizes.of(kind, state, name)
     if state.published.traffic_percent == 100:
-        return graphs.replicas_of(state, state.stable).get(name, 0)
+        return sizes.to_candidate(graphs.replicas_of(state, state.stable).get(name, 0), round_up=True)
     if not is_unrouted(kind, state):
+        if sizes.differ:  # the most replicas whose share the weight covers, in whole percent
+            running = graphs.replicas_of(state, state.candidate).get(name, 0)
+            covered = (budget.count * (state.published.traffic_percent + 1) - 1) // 100
+            return budget.stable_minimum(min(running, covered))
         return budget.stable_minimum(_count_replaced(kind, state, name, budget.count))
     published = candidate_replicas(kind, history, state, state.partition or {})
     return budget.stable_minimum(published.get(name, budget.count))
@@ -256,7 +280,9 @@ def limit_to_surge(kind: Kind, history: History, state: State, partition: Thresh
         count = counts.get(name, 0)
         max_surge = component_surge(kind, state, name)
         # A component that stable lacks grows as if stable had it.
-        stable_count = running.get(name, count - _count_replaced(kind, state, name, count))
+        stable_count = count - _count_replaced(kind, state, name, count)
+        if name in running:
+            stable_count = Sizes.of(kind, state, name).to_candidate(running[name])
         # Without surge, the only room is that of the replicas which stable gives up in advance.
         if max_surge == 0:
             stable_count -= min(stable_count, _allowed_unavailable(kind, state, count))
@@ -283,7 +309,7 @@ def max_candidate_share(kind: Kind, history: History, state: State, partition: T
     A request needs every component of its release group, such as both prefill and decode, so the component
     with the smallest share sets the limit.
     """
-    counts = kind.counts(state.accepted.controls)
+    counts = kind.counts(controls_of(kind, state, state.candidate or state.offered))
     replicas = candidate_replicas(kind, history, state, partition)
     group = routed_group(kind, state)
     shares = [

@@ -12,7 +12,9 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.kinds.own_counts import OwnCounts, list_counts, with_own_counts
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.replica_size import is_resized
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.rollout.state.gate import rollout_steps
@@ -51,16 +53,25 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         planned = kind.planned_components(new.text, new.controls)
         totals = observed_counts(new.controls) | {name: kind.counts(new.controls)[name] for name in planned}
         new = replace(new, controls=with_observed_counts(new.controls, totals))
+    controls = new.controls
+    if is_resized(kind, old, new):
+        sides = {_OLD: old.controls, _NEW: new.controls}
+        own = {name: OwnCounts(list_counts(kind, each)) for name, each in sides.items()}
+        controls = with_own_counts(controls, own)
+    else:
+        old = replace(old, controls=controls)
     texts = {_OLD: old.text, _NEW: new.text}
     history = History(tuple(Revision(name, "", 0, text, NO_INJECTION, "") for name, text in texts.items()))
-    stops_stable = policy.capacity.accepts_downtime and downtime.may_stop_stable(kind, policy, new)
+    stops_stable = policy.capacity.accepts_downtime and any(
+        downtime.may_stop_stable(kind, policy, side) for side in (old, new)
+    )
     candidate = Graph(_NEW, _NEW, stopsStable=stops_stable)
     if routers:
         candidate = Graph(_NEW, _NEW, workers=_OLD, holds=tuple(routers))
     start = State(
         seq=0,
         workload=Identity(kind.kind),
-        accepted=Accepted("", new.controls, policy.to_json()),
+        accepted=Accepted("", controls, policy.to_json()),
         stable=_OLD,
         candidate=_NEW,
         offered=_NEW,
@@ -71,14 +82,15 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
     )
     parts = [
         (revision, part)
-        for revision, spec in ((_OLD, replace(old, controls=new.controls)), (_NEW, new))
+        for revision, spec in ((_OLD, old), (_NEW, new))
         for part in kind.footprint(spec, Verdict.NEW)
         if not routers or part.name in routers
     ]
-    counts, peak = kind.counts(new.controls), Surge()
+    peak = Surge()
     for state in _states_after_growth(kind, history, start):
         pods = gpus = 0
         for revision, part in parts:
+            counts = kind.counts((old if revision == _OLD else new).controls)
             name = WHOLE if WHOLE in counts else part.name
             count = counts.get(name) or 1
             # A component that no step divides runs at its full size in both revisions.

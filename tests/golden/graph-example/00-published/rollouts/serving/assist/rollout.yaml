@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-82b432e569
+fence: 1-e8a92b9e20
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 1
   workload:
     kind: DynamoGraphDeployment
@@ -122,4 +122,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 2793f4079961eea6875bbd4a1b4cf960e3137be63b71e0f789f53a428aad4b9c
+seal: 54803e6c9cbd6d368f907fdbfd1246488e948444a1830642162e4d18a5e4eba3

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-debfdae4c8
+fence: 4-4213e452fe
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 4
   workload:
     kind: DynamoGraphDeployment
@@ -170,4 +170,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: bd4df9d53cd8d1543c58554070fa9b399115b0f376e003b98f2217bcb1bf2ea4
+seal: 758d36eb0cfdcbcce2627384c85dd2bb5e135b68453d6656f408e610712d4fb7

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-c154743838
+fence: 8-2ad1e9e163
 approved:
   attempt: 1
-  base: 6-05ae6b825f
+  base: 6-16f61c8795
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 0
   effect: 15b26197da83481ea78738d9976a7d8e
 state:
-  format: 5
+  format: 6
   seq: 8
   workload:
     kind: DynamoGraphDeployment
@@ -201,4 +201,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: d1dd0c44c306f59f9ca9a3a6d7db0dd3e2d799a62f81da539caaa21955dc8640
+seal: cd7bebc0cb3884cc4f41e9c95d8f0de5e33ba632648086268148b43d45012091

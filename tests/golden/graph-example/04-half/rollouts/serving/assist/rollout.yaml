@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-5922a3ab9a
+fence: 10-8089486abe
 approved:
   attempt: 1
-  base: 8-c154743838
+  base: 8-2ad1e9e163
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 75971bd2afbd2e363ce4bf30fa5ea629
 state:
-  format: 5
+  format: 6
   seq: 10
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 18c676fa2fbb93a5078ef43cee78cb935796f106e820e22e54f6980479aff6ae
+seal: b2664b7b25076835b46ea83781b023565065d3684300afa377a8534c3737ae58

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-79466ee401
+fence: 16-0e06bf94cb
 approved:
   attempt: 1
-  base: 14-b6ce246e2e
+  base: 14-9a7466508e
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: f19522e2be56eb9a134ecd8195e62cb0
 state:
-  format: 5
+  format: 6
   seq: 16
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: aa3d968e0c87ce4e955e21bd01ce0e63053c56fdc8ff09bc04d3a94c90d7498a
+seal: 73be309a7c8d47a89e6dd67f41ee1324f67d89a523a37bd18f3d7557b2dd0f9a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-f3befd0ba8
+fence: 18-61146fb2c5
 approved:
   attempt: 1
-  base: 16-79466ee401
+  base: 16-0e06bf94cb
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: 839fb59e72b92acdf2f8756a2363e42e
 state:
-  format: 5
+  format: 6
   seq: 18
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 52cf7aea46b29ec7b399b53500de276ff1022dd28c83d2039b264361fd969e8e
+seal: 0ede24e98698a5d413f2826b1bf7b7c358f21ad82b5dc00cb6407e4a11132f00

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-021d48739d
+fence: 20-269a40750f
 approved:
   attempt: 1
-  base: 18-f3befd0ba8
+  base: 18-61146fb2c5
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: all
   effect: cf931395427d7ba3e74f798a400f3ec3
 state:
-  format: 5
+  format: 6
   seq: 20
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 4b418ecd284e338db677277a8fe32e591819010ae819dd668e90efbd9a3f32af
+seal: 35db447538e7afaac31219a135fa562fb3a3a100336f11e7919ad18b19088d4b

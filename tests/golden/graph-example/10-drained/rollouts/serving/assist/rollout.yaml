@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-67493da789
+fence: 22-235def78ad
 approved:
   attempt: 1
-  base: 20-021d48739d
+  base: 20-269a40750f
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 5
+  format: 6
   seq: 22
   workload:
     kind: DynamoGraphDeployment
@@ -199,4 +199,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 97d8b6515e0f6aba07d4bd3a9f3b297e2ca75199eeb762c8505f80104bd5ad6f
+seal: 98f3603c4986c13590e0732449f08a8801602a36d78d554f47677d256d462cf8

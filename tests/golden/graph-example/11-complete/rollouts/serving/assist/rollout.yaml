@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-3aa55658c6
+fence: 24-b0af0eca28
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 24
   workload:
     kind: DynamoGraphDeployment
@@ -171,4 +171,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: f31715b5f02f634bbe6d543ccc51a391cc2565f8dbeb466cdedd835d5aa602ee
+seal: 01cfee039f7ae71b9c4aa57d65653f995ce07c6d495642745badc61d1649ea59

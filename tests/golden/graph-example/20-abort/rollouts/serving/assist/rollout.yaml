@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-1693dd5a74
+fence: 15-4947385392
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 15
   workload:
     kind: DynamoGraphDeployment
@@ -197,4 +197,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 17ee6f2b489b4280d3b5646154117b06d08313ccf1211a3ef80d79aa76c84a89
+seal: 8400b0c4d3011cf7f08215e0cfeaae6b91e17c5e3ed008b976162dcd3f9e1054

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-edc9b16d73
+fence: 17-405e3e93e3
 approved:
   attempt: 2
-  base: 15-1693dd5a74
+  base: 15-4947385392
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
   allows: {}
   effect: 8a0628a7aa18d4caa4e2937716bbccd9
 state:
-  format: 5
+  format: 6
   seq: 17
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: f870872df50baa7e44bf40973f966c0b5b12d4aedb9fb970ebc7ad67201c765f
+seal: 631395b1f482218201c442f9a281a18099425e3350548f79f2bcf7278764d03a

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-c2c00b4a26
+fence: 19-ddaa1e8c2d
 approved:
   attempt: 2
-  base: 17-edc9b16d73
+  base: 17-405e3e93e3
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 5
+  format: 6
   seq: 19
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 5fa6f49ab500951ae45df181ce8179fb5a2c88beef2cbd1a992370bb34ec4959
+seal: cb41b2baf70ca591a559e0db40743f109726d9e660f80c54b30b23f0185b06c1

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-d6d49de279
+fence: 21-05e361f040
 approved:
   attempt: 2
-  base: 19-c2c00b4a26
+  base: 19-ddaa1e8c2d
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 5
+  format: 6
   seq: 21
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: a2156b23bad26bfef9acd522ef3150a934dee38018ca40313642b248a4d22996
+seal: 62b4f573fe08990eeacef0603c9edab4e9ec9934022136030eb93d807d30e522

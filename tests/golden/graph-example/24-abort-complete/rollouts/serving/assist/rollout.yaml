@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-dc32676862
+fence: 23-c6a0b959eb
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 23
   workload:
     kind: DynamoGraphDeployment
@@ -175,4 +175,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: c30df4614f67eb1efc81ae34c7f4d552e37df541a5a3c401b426c512827fb76c
+seal: c2aefda4404d78ef4563da7f64c46a8fec40f8d08c856b5323d0daecebe09a34

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-1cc902d87b
+fence: 1-127fa55d72
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 1
   workload:
     kind: ModelServing
@@ -143,4 +143,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 94e52e091e109760ae6954ff3d408334f406222b4cd6ac7222d2e81dc33b5fca
+seal: df23f70c1483ec95246bd4788587652ce26050d67ae0a0ccb7f776d3b2f5c2da

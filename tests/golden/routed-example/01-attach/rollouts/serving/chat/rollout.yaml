@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-a769830f2f
+fence: 3-381f5e5263
 approved:
   attempt: 0
-  base: 1-1cc902d87b
+  base: 1-127fa55d72
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 16c0e3f134407de8f48c06a27da0df78
 state:
-  format: 5
+  format: 6
   seq: 3
   workload:
     kind: ModelServing
@@ -199,4 +199,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 44cecbf2c47f0612af4ffe1fe080234ab614f29a267b2b5af865a706ac33a626
+seal: 6808026a6037b4cb00da6c7e99a68b07771f2ef866919f51e8f88632eaa3213b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-e21665ea89
+fence: 6-093de5cb68
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 6
   workload:
     kind: ModelServing
@@ -193,4 +193,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: ea15f1726a537771b78f318255515a661f7ad220243673b0f1c85f4b4296bae3
+seal: 3a80027abecd74cdb1d60947a4c4f30a0536d453fda14736afdc8b7ef49dc921

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-2c366f8ef3
+fence: 10-a405ba99ec
 approved:
   attempt: 1
-  base: 8-63186bdba5
+  base: 8-f626ff2be5
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 0
   effect: 53fc50e0fabb79abbb9bbb15888cfd8d
 state:
-  format: 5
+  format: 6
   seq: 10
   workload:
     kind: ModelServing
@@ -215,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b2f5b9102a23c7d68f5de9433690f0339b923ce47889ab0f083decb34da514b3
+seal: 08ed77dd7cdb2214ac6f101642a5da289a0444d2b0c4244dcef8449f4a82ebba

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-c173c36649
+fence: 12-e63d348ee0
 approved:
   attempt: 1
-  base: 10-2c366f8ef3
+  base: 10-a405ba99ec
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 10
   effect: 977e83256788fb2b3e8ec248e17181bf
 state:
-  format: 5
+  format: 6
   seq: 12
   workload:
     kind: ModelServing
@@ -215,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: bb2f83220d3ba07c42590f60254b9d6ee0bd2e1dbbefad5aa274454ad47b210c
+seal: c2d3618b7aa8c602f544bb02bc2def0ece51c47eca6c6da644fa0c63d2adab8e

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-64c0c0c56b
+fence: 14-708b076012
 approved:
   attempt: 1
-  base: 12-c173c36649
+  base: 12-e63d348ee0
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: c118419d2515bb579fe2a040a93da8dc
 state:
-  format: 5
+  format: 6
   seq: 14
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 19a9fc79b8c183e0dd0c65b52a3761ea73583831e55db7a7330dd087bd989f36
+seal: 537b1925bb9922ac7d80baeb739409ed201dfe5982e166ea0b4fce79a85c51bc

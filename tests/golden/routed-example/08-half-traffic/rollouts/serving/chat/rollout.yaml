@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-c495bc2448
+fence: 16-8340c9f8cc
 approved:
   attempt: 1
-  base: 14-64c0c0c56b
+  base: 14-708b076012
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 2be58958b12369efee3f75b6c061e4e0
 state:
-  format: 5
+  format: 6
   seq: 16
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 1e5d8a2271e43d98a7b49b8230bc8edb4f065a082cecb876277cf5d39d231b32
+seal: 33b19a8c62a0ca12b10435b2b1ec7b67472ca705dc5659ab11facc417821b062

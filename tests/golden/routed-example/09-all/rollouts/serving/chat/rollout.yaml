@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-fe2523b1ea
+fence: 18-e410047dd5
 approved:
   attempt: 1
-  base: 16-c495bc2448
+  base: 16-8340c9f8cc
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: d7054d4b5c29115f7d4d6c67d66fcf19
 state:
-  format: 5
+  format: 6
   seq: 18
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 1f099ae735a8754d6932f2447e83496da7b1dfb075f997659bd3635670ba2858
+seal: 6909b6ba2124a99625c5e2af4984ec81b8c5cacf8b53df4edba6c1f7b69d10ab

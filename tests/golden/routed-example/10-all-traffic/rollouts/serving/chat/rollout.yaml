@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-2cdeb107ee
+fence: 20-f9755540ac
 approved:
   attempt: 1
-  base: 18-fe2523b1ea
+  base: 18-e410047dd5
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: b74409e2f270c3519c857a109c11d3c1
 state:
-  format: 5
+  format: 6
   seq: 20
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 014891261d58d4cac77f55512a019ceac6bc50a2916d65cf510cc31a565aa928
+seal: 0aa794d3e71669e0491fcf8e88a4231b52f8d815d28234cd458cddbb9e93ec94

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-f49c765538
+fence: 22-b8a91bbb51
 approved:
   attempt: 1
-  base: 20-2cdeb107ee
+  base: 20-f9755540ac
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a304125fa722eb04286263ed6327be6f
 state:
-  format: 5
+  format: 6
   seq: 22
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 54459b5f1706848156c63f508e0378d11d9034a3ae9067bf2bab1111c0168a56
+seal: 09be4a46cf5fe93eedfa613c89bcb9c34d6ec864a481d2d4f10bda23c31d3cd2

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-9c18bb06f4
+fence: 24-4af7c2b26b
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 24
   workload:
     kind: ModelServing
@@ -206,4 +206,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 9834a85bfe576d6c6253d95c7b6e21c2423f3a1aedc3cbc01ccffc0781480a05
+seal: 2a643cdf79e36ced84b9e818dcb5e255842d97151fe02f38841c8622f54c4751

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-051e7dc070
+fence: 17-950a5ad110
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 17
   workload:
     kind: ModelServing
@@ -211,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 45fb11b0ae7b3b77cd404a032337d53bee63ffa1e13557180ddba8d8002ece52
+seal: ddd0c7e63c7ef2eb27dd46d58ebd0584de02f02107beb247bab71a2581f8c1a5

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-fa487f4092
+fence: 19-8ee5922ce0
 approved:
   attempt: 2
-  base: 17-051e7dc070
+  base: 17-950a5ad110
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 5
+  format: 6
   seq: 19
   workload:
     kind: ModelServing
@@ -218,4 +218,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 308ced1a87b95a12c3f581cf2307189d71582b5ffe93dd5d8e4ffe2be0b64779
+seal: c178758a97159db3b4cc8325dc40cec44789936d01c773c922976dcb16a7aa6f

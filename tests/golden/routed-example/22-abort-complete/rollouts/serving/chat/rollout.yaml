@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-d5182901d2
+fence: 21-6bdb43325e
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 21
   workload:
     kind: ModelServing
@@ -210,4 +210,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 3465a0884a13c00a868a614ef1669ad667d253c28ad6d945ba59d69035354140
+seal: c09d23c74b41ff0d2d1d9f2ad09edeaefc24dbd481f1a4907e8492c447671249

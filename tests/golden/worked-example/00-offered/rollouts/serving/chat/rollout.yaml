@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-1316a8f332
+fence: 2-3118bfd34b
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 2
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a02d33315917003fabe2d6372779ca93f8c66f01ecf8289cbd85a6482d8648c9
+seal: 1ed72ae8297596510bf603ff5d4cde6fbe65852dca482170428085c9644bb769

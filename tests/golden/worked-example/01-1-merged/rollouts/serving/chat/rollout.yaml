@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-b099b73a0c
+fence: 3-1e7a381800
 approved:
   attempt: 1
-  base: 2-1316a8f332
+  base: 2-3118bfd34b
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 5
+  format: 6
   seq: 2
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a02d33315917003fabe2d6372779ca93f8c66f01ecf8289cbd85a6482d8648c9
+seal: 1ed72ae8297596510bf603ff5d4cde6fbe65852dca482170428085c9644bb769

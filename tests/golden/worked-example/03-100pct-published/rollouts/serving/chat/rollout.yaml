@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-6669ba7431
+fence: 8-215f7e46e6
 approved:
   attempt: 1
-  base: 6-846ed6e47c
+  base: 6-b096a05d2f
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 5
+  format: 6
   seq: 8
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: cdbb54d9c1d2bb67f05991562aef6a25b2b0dd8b1ee06c607e98aa8d8c5523bc
+seal: b719c83a9980b35a73a1415d7917fc08fa2387cc815144db6bc87111c7e97d15

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-e166fdbca7
+fence: 10-6d06627311
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 10
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 5909b9dc95eaaffbc4a4124a8fc315a070afdb43029b043c73e980acdc98cbc3
+seal: 1bf3bbfe205621abdbfbcdc2bd80feab91f93d055e3ab97c753a01593ba1e88d

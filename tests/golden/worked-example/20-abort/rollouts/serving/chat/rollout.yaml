@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-56e0e0e513
+fence: 7-6140ac4ff1
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 72f73dd49f1bef4a74863c55afb7fa8b55d5d81a4b21c28487950f409c09568b
+seal: 03362b9161a8fd423acc083d91bbc3f5a22962fd130751194a0e0b0843003a5a

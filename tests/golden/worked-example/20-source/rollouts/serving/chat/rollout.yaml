@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-8f5d2eb105
+fence: 7-ffe49bb6ce
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: fefa45d0ce03025d02db31b39babf3fb491acd16d9193a582c51f76a7a2c46f4
+seal: 00d49a47c1c377849ca59d288d016b90b0341b6756cb9454333a2a9a7c146063

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-ba6e14d88e
+fence: 9-38ad50d43a
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 9
   workload:
     kind: ModelServing
@@ -70,4 +70,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b423758a88844e32f88f226f53e525087901416a1ebd41c647eedec367938278
+seal: 76e6746252ffd856306be4b171ecc02d96abacbb4dfe27840b263b59966b3094

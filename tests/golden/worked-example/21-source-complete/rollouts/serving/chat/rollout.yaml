@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-47b7b9c0ef
+fence: 9-c6c09358a1
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 9
   workload:
     kind: ModelServing
@@ -65,4 +65,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7b3ad07269fd41721c68361ccafa6fbf8ac370b68185e45348cdaaebd428040d
+seal: 449fc371b10388242a3415754d8b54b969b83957570a11594e904ea6a21a7b8e

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-15c615ed28
+fence: 8-6da4a68e1a
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 8
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 3c2d13c5279e70274db13ff93cc8b9a3008c024ecf0fb645951aa6f02b02ef03
+seal: 085ec656ebeadbdbb6c9bd52d9745be758c02f9aba6188190c3ffbb1a03b5a3d

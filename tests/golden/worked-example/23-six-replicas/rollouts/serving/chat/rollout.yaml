@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-c043c34945
+fence: 7-6e5614f716
 approved:
   attempt: 1
-  base: 4-5661622a7a
+  base: 4-cacb59980c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: ce09001fb4c20137ec14f438fa78ccf20e79708c21deca8138998c63b7898459
+seal: c606b57c0ed8f7620fb835b78aa1732dc9626b1bdbeb39252fa2e6793f273f5a

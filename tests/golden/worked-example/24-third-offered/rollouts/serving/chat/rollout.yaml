@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-601b41c30f
+fence: 7-ce52f2a053
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -67,4 +67,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a5c11315b71607a0133bcf7b481752cde854a7843ae280be67bd6867853ebc72
+seal: 6af8b2fdd276859b2f0b7c0d3325d1044fdc5df1f7b13de2a4b36f635679c305

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-b451ba7180
+fence: 9-5b9a9675cd
 approved:
   attempt: 2
-  base: 7-601b41c30f
+  base: 7-ce52f2a053
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 5
+  format: 6
   seq: 9
   workload:
     kind: ModelServing
@@ -75,4 +75,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d637467fd1d3ff1a34083de5289318105299dbb3d6bcdf41f8ad65816b92a873
+seal: 2f2267326348c80d98386375f728d51914e2c71dd2a9868df078e852aa3f6a10

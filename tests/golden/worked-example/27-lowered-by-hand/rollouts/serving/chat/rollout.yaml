@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-4b13c53617
+fence: 7-355be7353f
 approved:
   attempt: 1
-  base: 4-5661622a7a
+  base: 4-cacb59980c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 5c6e451dc8d6d27e728ae9078721eecfae35d3ab956a3f2dc0686230794f4481
+seal: 3facce90f0bd4da8f077b50c071114bd5dc7cb117ef34a3e000da160186e4c0d

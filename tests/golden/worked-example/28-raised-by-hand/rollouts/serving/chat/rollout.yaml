@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-5a4a897e72
+fence: 7-d541887a5a
 approved: null
 state:
-  format: 5
+  format: 6
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 0378c86c6ccdf3c6e0718d954e8c47368ab35ce2d538b7331eeab85e325d0934
+seal: 1c149df58a756641cb23746e6aebc79b398d74ca718b25dee46de25e9a2bf6ad

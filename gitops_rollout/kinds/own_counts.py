@@ -1,0 +1,81 @@
+"""The replica counts of each revision, while the recorded revisions differ in the size of their replicas.
+
+Like observed counts, they are stored in the accepted controls, so that a change of them is handled like any
+scaling. They are never rendered. `rollout.phases.source_spec.resizing` computes them.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.kinds.autoscalers.counts import with_own_observed_counts
+from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
+from gitops_rollout.kinds.values import without
+
+_KEY = "ownCounts"
+
+
+@dataclass(frozen=True, slots=True)
+class OwnCounts:
+    """One revision's counts. The other fields are set if the source's replicas have another size."""
+
+    replicas: Thresholds
+    size: str = ""
+    """A digest of the size in the source."""
+    kept: Thresholds = field(default_factory=dict)
+    """This revision's counts when the source got that size."""
+    written: Thresholds = field(default_factory=dict)
+    """The source's counts at that time. Later ones scale `kept` in proportion."""
+
+    def is_redundant(self, counts: Thresholds) -> bool:
+        """Return whether the revision has the source's `counts`, and had them when the size changed."""
+        current = {name: counts.get(name, DEFAULT_REPLICAS) for name in self.replicas}
+        return self.kept == self.written == self.replicas == current
+
+
+def read_own_counts(controls: Object) -> dict[str, OwnCounts]:
+    """Return the counts by revision; empty if all revisions have those of the controls."""
+    return {
+        revision: OwnCounts(
+            _read_numbers(at(entry, "replicas")),
+            text(at(entry, "size")),
+            _read_numbers(at(entry, "kept")),
+            _read_numbers(at(entry, "written")),
+        )
+        for revision, entry in mapping(controls.get(_KEY)).items()
+    }
+
+
+def _read_numbers(value: Json) -> Thresholds:
+    return {name: count for name, count in mapping(value).items() if isinstance(count, int)}
+
+
+def with_own_counts(controls: Object, by_revision: Mapping[str, OwnCounts]) -> Object:
+    stored: Object = {}
+    for revision, own in by_revision.items():
+        basis: Object = (
+            {"size": own.size, "kept": {**own.kept}, "written": {**own.written}} if own.size else {}
+        )
+        stored[revision] = {"replicas": {**own.replicas}, **basis}
+    return {**controls, _KEY: stored} if stored else without(controls, (_KEY,))
+
+
+def list_counts(kind: Kind, controls: Object) -> dict[str, int]:
+    """Return the written counts of the workload or its components, and those of the roles in a group."""
+    return {**kind.written_counts(controls), **kind.git_owned_counts(controls)}
+
+
+def with_listed_counts(kind: Kind, controls: Object, counts: Thresholds) -> Object:
+    """Set counts that have the keys of `list_counts`. An omitted default stays omitted."""
+    before = list_counts(kind, controls)
+    changed = {name: count for name, count in counts.items() if count != before.get(name, DEFAULT_REPLICAS)}
+    return kind.with_git_owned_counts(kind.with_counts(controls, changed), changed) if changed else controls
+
+
+def revision_controls(kind: Kind, controls: Object, revision: str | None) -> Object:
+    """Return the controls with a revision's own counts."""
+    if _KEY in controls:
+        own = _read_numbers(at(controls, _KEY, revision or "", "replicas"))
+        controls = with_listed_counts(kind, controls, own)
+    return with_own_observed_counts(controls, revision or "")

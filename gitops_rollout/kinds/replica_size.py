@@ -1,0 +1,84 @@
+"""The size of a replica: its pods, their GPUs, and the engine's parallelism."""
+
+import hashlib
+import re
+from collections import Counter
+from dataclasses import replace
+from fractions import Fraction
+from math import ceil
+
+from gitops_rollout.api.json_values import Json, Object, at, sequence
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
+from gitops_rollout.kinds.accelerators import accelerators_by_resource, count_accelerators
+from gitops_rollout.kinds.own_counts import list_counts
+from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
+from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
+from gitops_rollout.kinds.worker_counts import has_no_workers
+from gitops_rollout.semantics.canonical import canonical_bytes
+
+_PARALLELISM = re.compile(
+    r"(?<![\w-])--?(?:(t|p|d|e)p(?:[-_]size)?|(t|p|d|e)[a-z]+[-_]parallel[-_]size)[= ]+(\d+)"
+)
+
+
+def measure_replicas(spec: Spec) -> Object:
+    """Return a comparable size of each component. A single pod without a GPU, such as a router, has none."""
+    sizes: dict[str, list[Json]] = {}
+    for pods in list_pod_sets(replace(spec, controls={})):
+        gpus = count_accelerators(pods.template, spec.claims)
+        resources: Json = [*sorted(+accelerators_by_resource(pods.template))]
+        sizes.setdefault(pods.name, []).append([pods.count, gpus, resources, _read_parallelism(pods)])
+    return {name: size for name, size in sizes.items() if size != [[1, 0, [], {}]]}
+
+
+def _read_parallelism(pods: PodSet) -> Object:
+    words = (
+        str(word)
+        for container in sequence(pods.spec.get("containers"))
+        for word in (*sequence(at(container, "command")), *sequence(at(container, "args")))
+    )
+    flags = _PARALLELISM.findall(" ".join(words))
+    return {short or long: degree for short, long, degree in flags if degree != "1"}
+
+
+def digest_size(size: Object) -> str:
+    return hashlib.sha256(canonical_bytes(size)).hexdigest()[:10]
+
+
+def compare_gpus(old: Spec, new: Spec, name: str) -> Fraction:
+    """Return how many old replicas have the GPUs of a new one; 1 if either has none."""
+    before, after = (_count_replica_gpus(spec)[name] for spec in (old, new))
+    return Fraction(after, before) if before and after else Fraction(1)
+
+
+def scale_count(kept: int, written: int, count: int, gpu_ratio: Fraction) -> int:
+    """Scale `kept` as the source has scaled `written` to `count`, but not below the GPUs of `count`."""
+    scaled = ceil(Fraction(kept * count, written)) if written else kept
+    return max(scaled, min(kept, ceil(count * gpu_ratio)))
+
+
+def _count_replica_gpus(spec: Spec) -> Counter[str]:
+    """Count the GPUs of one replica of each component, and under `WHOLE` those of a group."""
+    gpus: Counter[str] = Counter()
+    for pods in list_pod_sets(replace(spec, controls={})):
+        gpus[pods.name] += pods.count * count_accelerators(pods.template, spec.claims)
+    for pods in list_pod_sets(spec):
+        gpus[WHOLE] += pods.count * count_accelerators(pods.template, spec.claims)
+    return gpus
+
+
+def is_resized(kind: Kind, old: Spec, new: Spec) -> bool:
+    """Return whether two revisions have replicas of different sizes. Regrouping the roles counts too."""
+    if measure_replicas(old) != measure_replicas(new):
+        return True
+    changed = list_changed_counts(list_counts(kind, old.controls), list_counts(kind, new.controls))
+    roles = {*kind.git_owned_counts(old.controls), *kind.git_owned_counts(new.controls)}
+    is_parked = any(has_no_workers(kind, spec.text, spec.controls) for spec in (old, new))
+    is_regrouped = bool(changed & roles and changed - roles) and not is_parked
+    return is_regrouped and kind.canonical(old.text) != kind.canonical(new.text)
+
+
+def list_changed_counts(old: Thresholds, new: Thresholds) -> set[str]:
+    return {
+        name for name in {*old, *new} if old.get(name, DEFAULT_REPLICAS) != new.get(name, DEFAULT_REPLICAS)
+    }

@@ -1,0 +1,254 @@
+"""Keep the counts that were written for replicas of one size away from the revisions of another size.
+
+A revision whose replicas have the source's size has the source's counts. Any other keeps those that it had
+when the source got its present size. If the source's counts change after that, its own change by the same
+factor. They do not fall below the GPUs that the source asks for, because that commit may only supply the
+count that the resizing one forgot.
+"""
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
+from gitops_rollout.kinds.own_counts import (
+    OwnCounts,
+    list_counts,
+    read_own_counts,
+    with_listed_counts,
+    with_own_counts,
+)
+from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
+from gitops_rollout.kinds.replica_size import (
+    compare_gpus,
+    digest_size,
+    is_resized,
+    list_changed_counts,
+    measure_replicas,
+    scale_count,
+)
+from gitops_rollout.kinds.worker_counts import has_no_workers
+from gitops_rollout.revision.history import History
+from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.phases.source_spec.replica_ownership import (
+    controls_with_retained_counts,
+    format_counts,
+    leaves_all_counts,
+)
+from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies import own_sizes
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+
+_CODE = "COUNT_DEFERRED"
+
+
+def warn_of_waiting_counts(kind: Kind, old: Spec, new: Spec, impact: Impact) -> Impact:
+    message = _describe_waiting_counts(kind, old, new)
+    if not message:
+        return impact
+    # The old pods are not scaled first, and two commits would do just that.
+    others = (warning for warning in impact.warnings if warning.code != "COMBINED_CHANGE")
+    return replace(impact, warnings=(*others, Problem(code=_CODE, message=message)))
+
+
+def _describe_waiting_counts(kind: Kind, old: Spec, new: Spec) -> str:
+    """Explain that the counts of `new` do not apply to stable, which is `old`; empty if they do."""
+    before = list_counts(kind, old.controls)
+    after = list_counts(kind, new.controls)
+    common = {WHOLE, *kind.components(old.text).keys() & kind.components(new.text)}
+    changed = list_changed_counts(before, after) & common
+    if not changed or has_no_workers(kind, new.text, new.controls) or not is_resized(kind, old, new):
+        return ""
+    written, kept = (
+        format_counts({name: counts.get(name, DEFAULT_REPLICAS) for name in changed})
+        for counts in (after, before)
+    )
+    if has_no_workers(kind, old.text, old.controls):
+        return f"{written} is for replicas of another size. If stable has to start, it gets as many GPUs"
+    until = (
+        "the new revision takes over" if strategy_traits(kind).object_per_revision else "one step replaces it"
+    )
+    return (
+        f"{written} is for replicas of another size, so stable keeps {kept} until {until}, and an abort "
+        "restores that. Changing only the count scales both revisions by the same factor, but stable shrinks "
+        "no further than to the GPUs of the new spec"
+    )
+
+
+def note_waiting_counts(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:
+    state = builder.state
+    if not read_own_counts(state.accepted.controls):
+        return builder
+    controls = own_sizes.controls_of(inputs.kind, state, state.stable)
+    stable = builder.history.spec(inputs.key, builder.history[state.stable].text, controls)
+    source = _Resizer(inputs, builder, spec).source
+    message = _describe_waiting_counts(inputs.kind, stable, source)
+    return builder.note(_CODE, message) if message else builder
+
+
+def find_last_source(state: State, history: History) -> Revision | None:
+    """Return the revision that the source had when a state was written, as far as that shows."""
+    if state.held is not None:
+        return next((revision for revision in history if revision.digest == state.held.insteadOf), None)
+    waiting = state.rejected or state.postponed
+    return history.get(state.offered or (waiting.revision if waiting else state.stable))
+
+
+def record_sizes(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:
+    """Record which counts came with a new size, but scale nothing. That may have to wait for traffic."""
+    state = builder.state
+    running = {
+        state.stable,
+        state.candidate,
+        *(each.revision for each in state.graphs if each.stage != "named"),
+    }
+    by_revision = _Resizer(inputs, builder, spec).compute(lambda old, _: old, running)
+    if any(own.kept != own.written for own in by_revision.values()):
+        controls = with_own_counts(state.accepted.controls, by_revision)
+        state = replace(state, accepted=replace(state.accepted, controls=controls))
+    return replace(builder, state=own_sizes.with_current_counts(inputs.kind, state))
+
+
+def apply_sizes(
+    inputs: PlanInput, builder: PlanBuilder, spec: Spec, limit: Callable[[Object, Object], Object]
+) -> tuple[Object, Object]:
+    """Return the wanted controls, and those that `limit` lets through. It gets old and new controls."""
+    kind = inputs.kind
+    state = builder.state
+    resizer = _Resizer(inputs, builder, spec)
+    by_revision = resizer.compute(limit, (state.stable, state.candidate))
+    wanted = resizer.source.controls
+    written = list_counts(kind, wanted)
+    if not all(own.is_redundant(written) for own in by_revision.values() if own.size):
+        unlimited = resizer.compute(limit, ()).get(own_sizes.counted_revision(kind, state), OwnCounts({}))
+        wanted = with_listed_counts(kind, with_own_counts(wanted, by_revision), unlimited.replicas)
+    return wanted, limit(state.accepted.controls, wanted)
+
+
+@dataclass(frozen=True)
+class _Resizer:
+    inputs: PlanInput
+    builder: PlanBuilder
+    spec: Spec
+
+    def compute(
+        self, limit: Callable[[Object, Object], Object], limited: Collection[str | None]
+    ) -> dict[str, OwnCounts]:
+        """Return the counts of every recorded revision, or nothing if they cannot differ."""
+        kind = self.inputs.kind
+        accepted = self.builder.state.accepted.controls
+        if not self._recorded and list_counts(kind, accepted) == list_counts(kind, self.source.controls):
+            return {}
+        result = {}
+        for revision in self.builder.history:
+            old = self._read_spec(revision)
+            own = self._keep_dropped(self._follow_source(revision, old), old)
+            if revision.id in limited:
+                new = with_listed_counts(kind, self.source.controls, own.replicas)
+                allowed = list_counts(kind, limit(old.controls, new))
+                own = replace(
+                    own, replicas={name: allowed.get(name, DEFAULT_REPLICAS) for name in own.replicas}
+                )
+            result[revision.id] = own
+        # Forgetting a pruned revision is not worth a commit, which would rebuild the open gate.
+        return self._recorded if result.items() <= self._recorded.items() else result
+
+    @cached_property
+    def source(self) -> Spec:
+        """The source's spec, with the counts that stay published although it has dropped them."""
+        kind = self.inputs.kind
+        state = self.builder.state
+        published = with_listed_counts(
+            kind, state.accepted.controls, self._recorded.get(state.stable, OwnCounts({})).replicas
+        )
+        controls = controls_with_retained_counts(kind, self.builder.policy, self.spec.controls, published)
+        return self.builder.history.spec(self.inputs.key, self.spec.text, controls)
+
+    @cached_property
+    def _recorded(self) -> dict[str, OwnCounts]:
+        return read_own_counts(self.builder.state.accepted.controls)
+
+    def _read_spec(self, revision: Revision) -> Spec:
+        controls = own_sizes.controls_of(self.inputs.kind, self.builder.state, revision.id)
+        return self.builder.history.spec(self.inputs.key, revision.text, controls)
+
+    @cached_property
+    def _last_source(self) -> Spec | None:
+        found = find_last_source(self.builder.previous or self.builder.state, self.builder.history)
+        return self._read_spec(found) if found is not None else None
+
+    def _follow_source(self, revision: Revision, old: Spec) -> OwnCounts:
+        kind = self.inputs.kind
+        source = self.source
+        names = self._list_names(revision, old)
+        before, after = (
+            {name: counts.get(name, DEFAULT_REPLICAS) for name in names}
+            for counts in (list_counts(kind, old.controls), list_counts(kind, source.controls))
+        )
+        basis = self._find_basis(revision, old, before, after)
+        if basis is None:
+            return OwnCounts(after)
+        if has_no_workers(kind, source.text, source.controls):  # zero means the same for every size
+            return replace(basis, replicas=after)
+        smallest = kind.under(Strategy.PARALLEL).guarantees(old.controls).min_replicas
+        was_parked = has_no_workers(kind, old.text, old.controls)
+        kept, written, replicas = {}, {}, {}
+        for name, count in after.items():
+            ratio = compare_gpus(old, source, name)
+            kept[name] = basis.kept.get(name, before[name])
+            written[name] = basis.written.get(name) or count
+            if was_parked and count and not kept[name]:  # nothing shows how many replicas it had
+                kept[name] = max(1, int(count * ratio))
+            scaled = scale_count(kept[name], written[name], count, ratio)
+            replicas[name] = scaled and max(scaled, min(kept[name], smallest.get(name, 0)))
+        return OwnCounts(replicas, basis.size, kept, written)
+
+    def _keep_dropped(self, own: OwnCounts, old: Spec) -> OwnCounts:
+        """Deleting the line with a count is no request to scale."""
+        kind = self.inputs.kind
+        before = kind.written_counts(old.controls)
+        unwritten = own.replicas.keys() - kind.written_counts(self.spec.controls).keys()
+        unwritten -= {*kind.git_owned_counts(old.controls), *kind.git_owned_counts(self.spec.controls)}
+        dropped = {name: before.get(name, DEFAULT_REPLICAS) for name in unwritten}
+        return replace(own, replicas={**own.replicas, **dropped})
+
+    def _list_names(self, revision: Revision, old: Spec) -> list[str]:
+        """Return the counts that Git sets, apart from those of components that only one side has."""
+        kind = self.inputs.kind
+        sides = (old.controls, self.source.controls)
+        names = {name for controls in sides for name in kind.git_owned_counts(controls)}
+        if not leaves_all_counts(kind, self.builder.policy):
+            names.update(name for controls in sides for name in kind.written_counts(controls))
+        own, new = (kind.components(text).keys() for text in (revision.text, self.source.text))
+        return sorted(name for name in names if name == WHOLE or name in own & new)
+
+    def _find_basis(
+        self, revision: Revision, old: Spec, before: Thresholds, after: Thresholds
+    ) -> OwnCounts | None:
+        """Return the counts from which a revision's own follow, or None if it has the source's size."""
+        kind = self.inputs.kind
+        source = self.source
+        recorded = self._recorded.get(revision.id, OwnCounts({}))
+        size = measure_replicas(source)
+        last = self._last_source
+        if size == measure_replicas(old):
+            size = {"size": size, "roles": {**kind.git_owned_counts(source.controls)}}
+            is_new = last is None or kind.canonical(last.text) != kind.canonical(source.text)
+            is_regrouped = (is_new or recorded.size) and is_resized(kind, old, source)
+            is_source = kind.canonical(old.text) == kind.canonical(source.text)
+            if is_source or not (is_regrouped or recorded.size == digest_size(size)):
+                return None
+        if recorded.size == digest_size(size):
+            return recorded
+        # While all counts are equal nothing is recorded, although the size may have changed earlier.
+        is_only_scaled = not self._recorded and last is not None and not is_resized(kind, last, source)
+        kept = before
+        if recorded.size and has_no_workers(kind, old.text, old.controls):
+            kept = recorded.kept
+        return OwnCounts(before, digest_size(size), kept, before if is_only_scaled else after)

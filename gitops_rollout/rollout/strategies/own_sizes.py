@@ -1,0 +1,75 @@
+"""Size a rollout whose revisions have different replica counts, because their replicas differ in size.
+
+The accepted controls have the counts of one revision, `counted_revision`, and partitions are in its replicas.
+Under the parallel strategy that is the new revision, and `Sizes` converts to stable's replicas by their share
+of each revision's full size. A shared object has only one count, which follows its pod template.
+"""
+
+from dataclasses import dataclass, replace
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.kinds.own_counts import revision_controls
+from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.model import RESTORING_STEP, State
+from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.traits import strategy_traits
+
+
+def controls_of(kind: Kind, state: State, revision: str | None) -> Object:
+    return revision_controls(kind, state.accepted.controls, revision)
+
+
+def stable_counts(kind: Kind, state: State) -> Thresholds:
+    """Return stable's full size. The source's counts may be meant for replicas of another size."""
+    return kind.counts(controls_of(kind, state, state.stable))
+
+
+def counted_revision(kind: Kind, state: State) -> str:
+    if strategy_traits(kind).object_per_revision:
+        return state.candidate or state.offered or state.stable
+    if state.phase is not RolloutPhase.ROLLING_BACK:
+        return state.candidate or state.stable
+    # While requests drain from the candidate, its template stays so that its pods do. The exception is
+    # RESTORING_STEP, where stable must get its replicas back before traffic moves, which takes stable's
+    # template. Under the InPlace strategy, raising the partition is enough for that.
+    can_keep_template = strategy_traits(kind).is_in_place or state.published.step != RESTORING_STEP
+    is_draining = state.since.drain is not None and can_keep_template
+    return state.candidate if state.candidate and is_draining else state.stable
+
+
+def with_current_counts(kind: Kind, state: State) -> State:
+    """Return the state with the counts of `counted_revision` in the accepted controls."""
+    controls = controls_of(kind, state, counted_revision(kind, state))
+    if controls is state.accepted.controls:
+        return state
+    return replace(state, accepted=replace(state.accepted, controls=controls))
+
+
+@dataclass(frozen=True, slots=True)
+class Sizes:
+    """The full size of one component in stable and in the new revision."""
+
+    stable: int
+    candidate: int
+
+    @classmethod
+    def of(cls, kind: Kind, state: State, name: str) -> "Sizes":
+        candidate = kind.counts(controls_of(kind, state, state.candidate or state.offered)).get(name, 0)
+        return cls(stable_counts(kind, state).get(name, 0), candidate)
+
+    @property
+    def differ(self) -> bool:
+        return 0 != self.stable != self.candidate != 0
+
+    def to_stable(self, replicas: int, *, round_up: bool = False) -> int:
+        """Convert replicas of the candidate to the same share of stable."""
+        return self._convert(replicas * self.stable, self.candidate, round_up) if self.differ else replicas
+
+    def to_candidate(self, replicas: int, *, round_up: bool = False) -> int:
+        """Convert replicas of stable to the same share of the candidate."""
+        return self._convert(replicas * self.candidate, self.stable, round_up) if self.differ else replicas
+
+    @staticmethod
+    def _convert(product: int, divisor: int, round_up: bool) -> int:
+        return -(-product // divisor) if round_up else product // divisor

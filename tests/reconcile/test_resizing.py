@@ -1,0 +1,223 @@
+"""A count that comes with replicas of another size applies only to the revisions of that size."""
+
+import pytest
+import yaml
+
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from tests import gitrepo
+from tests.cli.shell import run
+from tests.reconcile.support.world import codes
+
+pytestmark = pytest.mark.slow
+
+DEFERRED = "COUNT_DEFERRED"
+PARALLEL = "strategy: Parallel, renames: Accepted, steps: [50%, 100%]"
+IN_PLACE = "steps: [100%]"
+both_strategies = pytest.mark.parametrize("policy", [PARALLEL, IN_PLACE], ids=["parallel", "in-place"])
+
+
+def chat(tag, groups, gpus=1, instances=1, workers=0, args=()):
+    container = {"name": "main", "image": f"engine:{tag}", "args": [*args]}
+    template = {"spec": {"containers": [container | {"resources": {"limits": {"nvidia.com/gpu": gpus}}}]}}
+    role = {"name": "decode", "replicas": instances, "workerReplicas": workers, "entryTemplate": template}
+    role |= {"workerTemplate": template} if workers else {}
+    spec = {"template": {"roles": [role]}} | ({} if groups is None else {"replicas": groups})
+    metadata = {"name": "chat", "namespace": "serving"}
+    kind = {"apiVersion": "workload.serving.volcano.sh/v1alpha1", "kind": "ModelServing"}
+    return yaml.safe_dump(kind | {"metadata": metadata, "spec": spec})
+
+
+def rollout(policy):
+    return (
+        "apiVersion: gitops-rollout.io/v1alpha1\nkind: RevisionRollout\n"
+        f"metadata: {{name: chat, namespace: serving}}\nspec: {{workload: ms/chat, soak: 0s, {policy}}}\n"
+    )
+
+
+def start(world, policy=PARALLEL, spec=None, **files):
+    files |= {"chat": spec or chat(1, 4), "policy": rollout(policy)}
+    world.commit({f"specs/{name}.yaml": text for name, text in files.items()})
+    world.settle()
+
+
+def change(world, *args, **fields):
+    world.commit({"specs/chat.yaml": chat(*args, **fields)})
+    return world.settle()
+
+
+def published(world, field="groups"):
+    """Return the groups, or the instances in each, by the tag of the image."""
+    counts = {}
+    for path in world.tree():
+        if "/capacity/modelserving" in path:
+            spec = yaml.safe_load(world.read(path))["spec"]
+            (role,) = spec["template"]["roles"]
+            tag = int(role["entryTemplate"]["spec"]["containers"][0]["image"].partition(":")[2])
+            counts[tag] = (spec if field == "groups" else role).get("replicas", 1)
+    return counts
+
+
+def merge(world):
+    world.merge()
+    world.settle()
+
+
+def finish(world):
+    for _ in range(12):
+        world.later(hours=1)
+        world.settle()
+        if world.gates():
+            merge(world)
+        elif len(published(world)) == 1:
+            break
+    return published(world)
+
+
+@both_strategies
+def test_stable_keeps_its_count_and_gets_it_back_from_an_abort_and_a_rollback(world, policy):
+    start(world, policy)
+    assert DEFERRED in codes(change(world, 2, 2, gpus=2))
+    assert published(world) == {1: 4}
+    assert "stable keeps replicas 4" in " ".join(gitrepo.git(world.output, "log", "-1", world.gate()).split())
+    merge(world)
+    assert published(world) == ({1: 4, 2: 1} if policy == PARALLEL else {2: 2})
+    world.poll(Command.ABORT)
+    assert finish(world) == {1: 4}
+    world.poll(Command.RETRY)
+    assert finish(world) == {2: 2}
+    assert DEFERRED not in codes(world.settle())
+    world.poll(Command(CommandKind.ROLLBACK))
+    assert finish(world) == {1: 4}
+
+
+@pytest.mark.parametrize(
+    "size", [{"workers": 1}, {"args": ["--tensor-parallel-size", "2"]}, {"instances": 2}]
+)
+def test_workers_parallelism_and_regrouped_roles_are_a_size_too(world, size):
+    start(world)
+    change(world, 2, 2, **size)
+    assert (published(world), published(world, "instances")) == ({1: 4}, {1: 1})
+    assert (finish(world), published(world, "instances")) == ({2: 2}, {2: size.get("instances", 1)})
+
+
+@both_strategies
+def test_count_of_a_role_waits_for_its_new_instances(world, policy):
+    start(world, policy, chat(1, 2, instances=4))
+    change(world, 2, 2, gpus=4, instances=1)
+    assert published(world, "instances") == {1: 4}
+    finish(world)
+    assert published(world, "instances") == {2: 1}
+
+
+@both_strategies
+def test_scaling_with_a_new_image_of_the_same_size_needs_no_approval(world, policy):
+    start(world, policy)
+    assert DEFERRED not in codes(change(world, 2, 2))
+    assert published(world) == {1: 2}
+    assert "ownCounts" not in world.read("rollouts/serving/chat/rollout.yaml")
+
+
+@both_strategies
+def test_later_counts_scale_stable_by_the_same_factor(world, policy):
+    start(world, policy)
+    for groups, stable in ((2, 4), (3, 6), (1, 2), (0, 0), (2, 4), (None, 4)):
+        change(world, 2, groups, gpus=2)
+        if groups == 2 and not published(world)[1]:  # waking leaves stable at zero while its gate waits
+            world.poll(Command.DECLINE)
+            world.settle()
+        assert published(world) == {1: stable}, groups
+
+
+def test_count_that_follows_its_size_in_a_second_commit_does_not_shrink_stable(world):
+    start(world)
+    change(world, 2, 4, gpus=4)
+    change(world, 2, 1, gpus=4)
+    assert published(world) == {1: 4}
+    assert finish(world) == {2: 1}
+
+
+@both_strategies
+def test_third_size_and_revert_each_have_their_own_count(world, policy):
+    start(world, policy)
+    change(world, 2, 2, gpus=2)
+    merge(world)
+    running = published(world)
+    change(world, 3, 1, gpus=4)
+    assert published(world).get(1, 4) == 4 and published(world).get(2, 0) <= running[2]
+    assert finish(world) == {3: 1}
+    change(world, 1, 6)
+    assert published(world) == {3: 1}
+    assert finish(world) == {1: 6}
+
+
+def test_stable_that_was_parked_starts_with_the_gpus_of_the_new_spec(world):
+    start(world, spec=chat(1, 0, gpus=2))
+    change(world, 2, 4)
+    assert published(world) == {1: 0}
+    world.poll(Command.DECLINE)
+    world.settle()
+    assert published(world) == {1: 2}
+
+
+def autoscaler(kind, low, high):
+    target = {"apiVersion": "workload.serving.volcano.sh/v1alpha1", "kind": "ModelServing", "name": "chat"}
+    version, spec = {
+        "HorizontalPodAutoscaler": (
+            "autoscaling/v2",
+            {"scaleTargetRef": target, "minReplicas": low, "maxReplicas": high},
+        ),
+        "ScaledObject": (
+            "keda.sh/v1alpha1",
+            {"scaleTargetRef": target, "minReplicaCount": low, "maxReplicaCount": high},
+        ),
+        "AutoscalingPolicy": (
+            "workload.serving.volcano.sh/v1alpha1",
+            {"homogeneousTarget": {"target": {"targetRef": target}, "minReplicas": low, "maxReplicas": high}},
+        ),
+    }[kind]
+    return {
+        "apiVersion": version,
+        "kind": kind,
+        "metadata": {"name": "chat", "namespace": "serving"},
+        "spec": spec,
+    }
+
+
+@pytest.mark.parametrize("kind", ["HorizontalPodAutoscaler", "ScaledObject", "AutoscalingPolicy"])
+def test_limits_of_an_autoscaler_wait_for_the_new_size(world, kind):
+    def commit(low, high):
+        files = {"chat": chat(2, None, gpus=4), "scaler": yaml.safe_dump(autoscaler(kind, low, high))}
+        world.commit({f"specs/{name}.yaml": text for name, text in files.items()})
+        return world.settle()
+
+    def has_limits(low, high):
+        (path,) = (path for path in world.tree() if f"/_others/{kind.lower()}" in path)
+        value = yaml.safe_load(world.read(path))
+        return value["spec"] == autoscaler(kind, low, high)["spec"]
+
+    policy = f"{IN_PLACE}, replicasFrom: Cluster"
+    start(world, policy, chat(1, None), scaler=yaml.safe_dump(autoscaler(kind, 4, 8)))
+    assert "EDIT_DEFERRED" in codes(commit(1, 2))
+    assert has_limits(4, 8)
+    commit(1, 3)
+    assert has_limits(4, 12)
+    merge(world)
+    assert has_limits(1, 3)
+    world.poll(Command.ABORT)
+    finish(world)
+    assert has_limits(4, 12)
+    world.poll(Command.RETRY)
+    finish(world)
+    assert has_limits(1, 3)
+
+
+def test_diff_says_which_counts_and_limits_wait(tmp_path):
+    for name, spec, limits in (("old", chat(1, 4), (4, 8)), ("new", chat(2, 1, gpus=4), (1, 2))):
+        scaler = yaml.safe_dump(autoscaler("HorizontalPodAutoscaler", *limits))
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "chat.yaml").write_text("---\n".join((spec, rollout(PARALLEL), scaler)))
+    result = run("diff", str(tmp_path / "old"), str(tmp_path / "new"))
+    text = " ".join(result.out.split())
+    assert "stable keeps replicas 4 until the new revision takes over" in text
+    assert "keeps 4 to 8 replicas" in text
+    assert "up to 1 pod and 4 GPUs are ADDED" in text

@@ -1,0 +1,80 @@
+"""One commit changes the GPUs of a replica and the count, so that both revisions need the same GPUs."""
+
+from math import lcm
+
+import pytest
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.simulate.outage_goal import run_seed
+from tests.simulate.support import graph_runs, policies
+from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, play, prepare
+from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.random_policies import sized_manifest
+
+pytestmark = pytest.mark.slow
+
+ROUTED = policies.PARALLEL_ROUTED + CLUSTER
+SCENARIOS = {
+    "parallel": ("serving", ROUTED, 12),
+    "surge": ("serving", f"{ROUTED}  capacity: {SURGE_ONE}\n", 6),
+    "no-surge": ("serving", f"{ROUTED}  capacity: {NO_SURGE}\n", 0),
+    "unrouted": ("serving", policies.NO_ROOM + CLUSTER, 0),
+    "graph": ("graph", graph_runs.NEW_GRAPH + CLUSTER, 24),
+    "in-place": ("serving", policies.OBSERVED, 12),
+    "whole": ("graph", graph_runs.WHOLE + CLUSTER, 24),
+}
+SIZES = [(6, 2), (2, 4), (2, 3)]
+
+
+def start(kind, policy, spare_gpus, old, new):
+    gpus = lcm(old, new)
+    manifests = {
+        BEFORE: sized_manifest(kind, "a", old, gpus // old),
+        AFTER: sized_manifest(kind, "b", new, gpus // new),
+    }
+    names = dict.fromkeys(manifests, "workload.yaml")
+    return prepare(
+        SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.MAIN), spare_gpus
+    )
+
+
+def count_decode(snapshot):
+    return sum(pod.component.lower() == "decode" for pod in snapshot.pods)
+
+
+@pytest.mark.parametrize(("old", "new"), SIZES)
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_rollout_ends_with_the_new_count(scenario, old, new):
+    simulation = start(*SCENARIOS[scenario], old, new)
+    snapshots = play(simulation)
+    offered = next(snapshot for snapshot in snapshots if snapshot.state.offered)
+    assert_ends_on(simulation, offered.state.offered)
+    assert count_decode(snapshots[-1]) == new
+
+
+@pytest.mark.parametrize(("old", "new", "weight"), [(6, 2, 100), (2, 4, 30), (2, 3, 100)])
+@pytest.mark.parametrize("scenario", ["parallel", "surge", "no-surge", "graph", "in-place"])
+def test_abort_restores_the_count_of_stable(scenario, old, new, weight):
+    simulation = start(*SCENARIOS[scenario], old, new)
+    snapshots = play(simulation, abort_at=weight)
+    assert_ends_on(simulation, snapshots[0].state.stable)
+    assert count_decode(snapshots[-1]) == old
+
+
+@pytest.mark.parametrize(("old", "new"), [(4, 1), (1, 4)])
+def test_single_replica_of_either_size_takes_the_accepted_downtime(old, new):
+    simulation = start("serving", f"{ROUTED}  capacity: {DOWNTIME}\n", 0, old, new)
+    snapshots = play(simulation)
+    assert_ends_on(simulation, next(filter(None, (snapshot.state.offered for snapshot in snapshots))))
+    assert count_decode(snapshots[-1]) == new
+
+
+@pytest.mark.parametrize("seed", [1_000_000, 1_000_034, 1_000_035, 1_000_049])
+def test_drawn_fleet_keeps_its_invariants(seed):
+    assert not run_seed(seed).failures
+
+
+@pytest.mark.xfail(strict=True, reason="in rounds, a Service gives small pods as many requests as large ones")
+def test_rounds_behind_a_service_load_both_sizes_alike():
+    assert not run_seed(1_000_089).failures
