@@ -6,6 +6,7 @@ import yaml
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import run
+from tests.reconcile.support.services import service
 from tests.reconcile.support.world import codes
 
 pytestmark = pytest.mark.slow
@@ -16,7 +17,7 @@ IN_PLACE = "steps: [100%]"
 both_strategies = pytest.mark.parametrize("policy", [PARALLEL, IN_PLACE], ids=["parallel", "in-place"])
 
 
-def chat(tag, groups, gpus=1, instances=1, workers=0, args=()):
+def chat(tag, groups, *, gpus=1, instances=1, workers=0, args=()):
     container = {"name": "main", "image": f"engine:{tag}", "args": [*args]}
     template = {"spec": {"containers": [container | {"resources": {"limits": {"nvidia.com/gpu": gpus}}}]}}
     role = {"name": "decode", "replicas": instances, "workerReplicas": workers, "entryTemplate": template}
@@ -143,7 +144,8 @@ def test_third_size_and_revert_each_have_their_own_count(world, policy):
     merge(world)
     running = published(world)
     change(world, 3, 1, gpus=4)
-    assert published(world).get(1, 4) == 4 and published(world).get(2, 0) <= running[2]
+    assert published(world).get(1, 4) == 4
+    assert published(world).get(2, 0) <= running[2]
     assert finish(world) == {3: 1}
     change(world, 1, 6)
     assert published(world) == {3: 1}
@@ -221,3 +223,18 @@ def test_diff_says_which_counts_and_limits_wait(tmp_path):
     assert "stable keeps replicas 4 until the new revision takes over" in text
     assert "keeps 4 to 8 replicas" in text
     assert "up to 1 pod and 4 GPUs are ADDED" in text
+
+
+def test_scaling_up_in_mid_rollout_gives_stable_only_its_share(world):
+    start(
+        world,
+        "strategy: Parallel, renames: Accepted, steps: [10%, 20%, 100%], route: Service/chat",
+        chat(1, 8),
+        service=service({"modelserving.volcano.sh/name": "chat"}),
+    )
+    change(world, 2, 8)
+    while "20pct" not in world.gate():
+        merge(world)
+    assert published(world) == {1: 8, 2: 1}
+    change(world, 2, 10)
+    assert published(world) == {1: 9, 2: 1}

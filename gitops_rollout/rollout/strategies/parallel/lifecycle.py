@@ -327,6 +327,11 @@ def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) 
         else max(minimum.get(name, 0), min(running[name], count))
         for name, count in full_size.items()
     }
+    if builder.rolling_out and not state.published.diverted:
+        # Replicas beyond stable's share would load their model only for the next gate to remove them.
+        needed = sizing.stable_replicas_needed(kind, history, builder.state, allow_unavailable=False)
+        for name in needed.keys() & running.keys():
+            replicas[name] = min(replicas[name], max(running[name], needed[name]))
     # A graph that is being removed is not scaled.
     replicas |= {name: count for name, count in running.items() if name in retired}
     builder = builder.with_state(graphs=graphs.graphs_with_replicas(builder.state, state.stable, replicas))

@@ -29,7 +29,7 @@ def test_no_gate_opens_until_a_pending_scale_up_is_published() -> None:
     stage.merge(settle=False).source(graph(NEW, {"Frontend": 20, "Decode": 4, "Prefill": 4})).run_pass()
     assert stage.gate is None
     stage.run_pass()
-    assert stage.sizes[OLD]["Frontend"] == 20
+    assert (stage.sizes[OLD]["Frontend"], stage.sizes[NEW]["Frontend"]) == (18, 2)
 
 
 def test_paused_candidate_keeps_its_count_and_stable_takes_the_difference() -> None:
