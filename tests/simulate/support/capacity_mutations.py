@@ -1,12 +1,14 @@
 """Planner bugs that only show on a full cluster, with models that load slowly."""
 
 from gitops_rollout.rollout.phases.observation import checks, health
+from gitops_rollout.rollout.phases.source_spec import resizing
 from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge
 from gitops_rollout.rollout.traffic import rounds, stepwise_return
 from gitops_rollout.simulate.faults import Faults
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
 from tests.simulate.support.mutations import SENTENCES, Mutation
+from tests.simulate.support.random_policies import build_source
 
 
 def _script(capacity, spare_gpus, abort_at=None):
@@ -39,7 +41,21 @@ def _run_into_closed_window(_policy):
     return simulation.world
 
 
+def _run_resizing(_policy):
+    policy = {"strategy": "Parallel", "renames": "Accepted"}
+    simulation = prepare(build_source("chat", "serving", 4, policy, gpus=(1, 2), new_replicas=2), 4)
+    play(simulation)
+    return simulation.world
+
+
 CAPACITY_MUTATIONS = {
+    "all replicas count as one size": Mutation(
+        resizing._Resizer,
+        "compute",
+        lambda _: lambda *_arguments: {},
+        SENTENCES["counts-wait-for-their-pods"],
+        script=_run_resizing,
+    ),
     "a closed window holds a round that has begun": Mutation(
         rounds,
         "finishes_round",
