@@ -46,6 +46,7 @@ class Result:
     ours: Side
     original: set = field(default_factory=set)
     """The answers before the commit."""
+    original_endpoints: int = 0
     status: str = "Stable"
     messages: dict = field(default_factory=dict)
     """The service's latest warnings and errors, by code."""
@@ -70,6 +71,9 @@ class Result:
         takes_effect = not commit.has_revision or (plain_recovers and commit.decision is Decision.APPROVE)
         if set(ours.answers) != (set(self.plain.answers) if takes_effect else self.original):
             yield f"clients end up with {set(ours.answers)}"
+        endpoints = len(self.plain.answers) if takes_effect else self.original_endpoints
+        if (takes_effect or commit.before.gpus != commit.after.gpus) and len(ours.answers) != endpoints:
+            yield f"it ends with {len(ours.answers)} endpoints, and not {endpoints}"
         if commit.decision is Decision.IGNORE and ours.seen != self.original:
             yield f"without an approval, clients got {ours.seen - self.original}"
         elif FAILED in ours.seen and not commit.accepts_downtime:
@@ -142,6 +146,7 @@ class Comparison:
         self._tick()
         for result in self.results:
             result.original = set(result.plain.answers)
+            result.original_endpoints = len(result.plain.answers)
             assert result.ours.seen == result.original != {FAILED}, result
 
     def _tick(self):

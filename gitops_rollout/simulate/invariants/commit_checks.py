@@ -10,16 +10,17 @@ counts the service's commits.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 from itertools import takewhile
 from math import ceil
 
+from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.gateway import Traffic
-from gitops_rollout.api.policy.policy import GateMode, Proof, Step
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.policy.policy import GateMode, Proof, ReplicasFrom, Step
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.external_checks import needs_header
@@ -35,6 +36,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.simulate.cluster.controller_counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
@@ -149,7 +151,8 @@ def _evens_out_round(change: CommitChange) -> bool:
     kept = replicas_of(new, new.stable)
     shrunk = [name for name, count in replicas_of(old, old.stable).items() if kept.get(name, 0) < count]
     return bool(shrunk) and all(
-        weight * (serving[name] + kept.get(name, 0)) <= 100 * serving[name]
+        weight * (serving[name] + Sizes.of(change.kind, new, name).to_candidate(kept.get(name, 0)))
+        <= 100 * serving[name]
         for name in serving.keys() & shrunk
     )
 
@@ -183,7 +186,7 @@ def intended_replicas(change: CommitChange, commit: PublishedCommit, manifest: M
     graph = state.graph(change.revision_of(manifest)) if state is not None else None
     if state is None or graph is None:
         return desired
-    sizes = {**change.kind.counts(state.accepted.controls), **(graph.replicas or {})}
+    sizes = {**change.kind.counts(controls_of(change.kind, state, graph.revision)), **(graph.replicas or {})}
     unpublished = list_scalable(manifest.value).keys() - read_applied(manifest.value).keys()
     if WHOLE in unpublished:
         return dict.fromkeys(desired, sizes[WHOLE])
@@ -457,6 +460,41 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
         if after[name] > before[name] and max(0, on_candidate) > max(0, on_candidate_before):
             return f"scaled from {before[name]} to {after[name]}, {on_candidate} replicas run the candidate"
     return ""
+
+
+def counts_wait_for_their_pods(change: CommitChange) -> str:
+    """Check that stable alone has the counts of the manifest whose replicas have its pods and GPUs."""
+    kind = change.kind
+    state = change.after.state
+    if state is None or state.candidate is not None or state.planned:
+        return ""
+    if state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER:
+        return ""
+
+    def measure(spec: Spec) -> frozenset[tuple[int, int]]:
+        parts = kind.footprint(replace(spec, controls={}), Verdict.NEW)
+        return frozenset((part.pods, part.gpus) for part in parts if part.gpus)
+
+    written = {measure(spec): spec.controls for spec in change.context.unscaled_specs}
+    for manifest in change.after.workloads if len(written) > 1 else ():
+        published = kind.observed.read(manifest.value)
+        if published is None or change.revision_of(manifest) != state.stable:
+            continue
+        for read_counts in (kind.written_counts, kind.git_owned_counts):
+            own = read_counts(written.get(measure(published), {}))
+            for name, count in read_counts(published.controls).items():
+                if count != own.get(name, count):
+                    return f"{state.stable} has {count} replicas, but {own[name]} were written for its size"
+    return ""
+
+
+def count_step_replicas(kind: Kind, state: State, step: Step, name: str, count: int) -> int:
+    """Return the replicas that a step allows. Without surge, they fill the room of stable's larger ones."""
+    replicas = step.replicas.count_out_of(count)
+    if kind.parallel is None or not state.accepted.parsed_policy.capacity.forbids_surge:
+        return replicas
+    sizes = Sizes.of(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
+    return sizes.to_candidate(sizes.to_stable(replicas, round_up=True))
 
 
 def _replica_counter(change: CommitChange, name: str) -> Callable[[State], int]:
