@@ -227,6 +227,36 @@ def test_the_role_may_apply_every_kind_of_the_source(tmp_path, applies):
     assert ("dynamomodels.nvidia.com" in str(installation.notes.found)) == applies
 
 
+@pytest.mark.parametrize(
+    ("resource", "verb", "is_granted"),
+    [
+        ("pods", "watch", True),
+        ("leases", "update", True),
+        ("pods", "delete", False),
+        ("pods/exec", "get", False),
+        ("secrets", "get", False),
+        ("*", "list", False),
+    ],
+)
+def test_the_service_gets_only_the_harmless_permissions_of_the_sources_roles(
+    tmp_path, resource, verb, is_granted
+):
+    rule = {"apiGroups": [""], "resources": [resource], "verbs": [verb]}
+    metadata = {"name": "picker", "namespace": "serving"}
+    role = {
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "Role",
+        "metadata": metadata,
+        "rules": [rule],
+    }
+    (tmp_path / "specs").mkdir()
+    (tmp_path / "specs/role.yaml").write_text(yaml.safe_dump(role))
+    pipeline = {**PIPELINE, "source": {"url": URL, "paths": ["specs"]}, "apply": True}
+    installation, built = install(tmp_path, [pipeline], source=SourceFiles(DiskTree(tmp_path), ""))
+    assert (rule in built["ClusterRole", "gitops-rollout-apply-others"]["rules"]) == is_granted
+    assert ("Role picker" in str(installation.notes.to_do)) != is_granted
+
+
 def test_existing_settings_are_deployed_as_they_are(user):
     user.has({"specs/chat.yaml": serving()})
     user("init", "--commit")

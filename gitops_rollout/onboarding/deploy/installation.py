@@ -10,11 +10,12 @@ from gitops_rollout import __version__
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.forge.code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
-from gitops_rollout.onboarding.deploy.applied_kinds import list_resources
+from gitops_rollout.onboarding.deploy.applied_kinds import list_resources, list_role_rules
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
 from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
 from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
@@ -28,6 +29,7 @@ from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_req
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.source.parsed_source import Source
 
 SECRETS_SCRIPT = "create-secrets.sh"
 REQUEST_SYNC_FILE = "request-sync.yaml"
@@ -95,9 +97,16 @@ def build_installation(  # noqa: PLR0913
         if probing.get(pipeline.name) and pipeline not in at_home
     ]
     probed = {port for pipeline in at_home for port in probing.get(pipeline.name, ())}
-    applied = _find_applied_resources(source, at_home, notes) if source else []
+    applying = [pipeline for pipeline in at_home if pipeline.apply and pipeline.publishes_passthrough]
+    sources = read_sources(source, applying) if source else []
     files = service.render_service(
-        pod, at_home, image or f"{service.PLACEHOLDER_IMAGE}:{__version__}", cluster, probed, applied=applied
+        pod,
+        at_home,
+        image or f"{service.PLACEHOLDER_IMAGE}:{__version__}",
+        cluster,
+        probed,
+        applied=_find_applied_resources(sources, notes),
+        delegated=_find_delegated_rules(sources, notes),
     )
     resources = ["service"]
     if any(pipeline.cluster and pipeline.cluster.status for pipeline in at_home):
@@ -130,14 +139,28 @@ def build_installation(  # noqa: PLR0913
     return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes)
 
 
-def _find_applied_resources(source: SourceFiles, pipelines: Sequence[Pipeline], notes: Notes) -> list[str]:
+def _find_applied_resources(sources: Sequence[Source], notes: Notes) -> list[str]:
     """Return the resources in the source that the service will apply, and its shipped roles lack."""
-    applying = [pipeline for pipeline in pipelines if pipeline.apply and pipeline.publishes_passthrough]
-    resources = service.find_ungranted("apply", list_resources(read_sources(source, applying)))
+    resources = service.find_ungranted("apply", list_resources(sources))
     if resources:
         names = ", ".join(name.rstrip(".") for name in resources)
         notes.found.append(f"The source has {names}, so the service may write those in the whole cluster.")
     return resources
+
+
+def _find_delegated_rules(sources: Sequence[Source], notes: Notes) -> list[Object]:
+    """Return the permissions that the service needs in order to apply the source's roles."""
+    rules, powerful = list_role_rules(sources)
+    if rules:
+        notes.found.append(
+            "To apply the source's roles, the service gets their permissions in the whole cluster."
+        )
+    if powerful:
+        notes.to_do.append(
+            f"The service can apply {first_few(powerful)} only if it has the same permissions. Bind them to its "
+            "account, or move those roles and their bindings out of the source."
+        )
+    return rules
 
 
 def _plan_sync(  # noqa: PLR0913

@@ -38,11 +38,12 @@ def render_service(  # noqa: PLR0913
     probed: Collection[tuple[str, int]] = (),
     *,
     applied: Sequence[str] = (),
+    delegated: Sequence[Object] = (),
 ) -> dict[str, str]:
     """Return the files of the folder `service`.
 
     `pipelines` are those of the service's own cluster, and `probed` the namespaces and ports of its probes.
-    `applied` are the resources to add to its role for pass-through objects.
+    `applied` are the resources to add to its role for pass-through objects, and `delegated` further rules.
     """
     components = [f"deploy/components/{name}" for name in _choose_components(pipelines)]
     if "SecurityContextConstraints" in (*cluster.served, *cluster.forbidden):  # OpenShift
@@ -60,10 +61,10 @@ def render_service(  # noqa: PLR0913
     policy_kinds = find_ungranted("observe", cluster.policies.resources if cluster.policies else ())
     if "deploy/components/observe" in components and policy_kinds:
         patches.append(_patch("ClusterRole", _grant(policy_kinds, "list"), name=_OBSERVE_ROLE))
-    if applied:
-        patches.append(
-            _patch("ClusterRole", _grant(applied, "get list create patch delete"), name=_OTHERS_ROLE)
-        )
+    granted = _grant(applied, "get list create patch delete")
+    granted += [{"op": "add", "path": "/rules/-", "value": rule} for rule in delegated]
+    if granted:
+        patches.append(_patch("ClusterRole", granted, name=_OTHERS_ROLE))
     overlay = shipped.kustomization(
         namespace=NAMESPACE,
         resources=[f"../{_SHIPPED}/deploy/base"],

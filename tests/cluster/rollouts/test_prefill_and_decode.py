@@ -49,7 +49,9 @@ def stage(server, tmp_path, monkeypatch):
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
     create_gateway(server, disaggregated.CONTROLLER, namespace, "edge")
     picker = PICKER.rpartition("---")[0].replace(", nodePort: 30001", "")
-    around = "---\n".join([picker, PLUGINS, fleet.ONE_PORT, ROUTE]).replace(" serving", f" {namespace}")
+    rules = "rules: [{apiGroups: [''], resources: [pods], verbs: [watch]}], kind: Role, metadata"
+    account = PLUGINS.replace("kind: Role, metadata", rules)
+    around = "---\n".join([picker, account, fleet.ONE_PORT, ROUTE]).replace(" serving", f" {namespace}")
     files = {
         "chat.yaml": disaggregated.fleet(1).replace('"serving"', f'"{namespace}"'),
         "around.yaml": around,
