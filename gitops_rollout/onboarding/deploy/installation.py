@@ -157,8 +157,8 @@ def _find_delegated_rules(sources: Sequence[Source], notes: Notes) -> list[Objec
         )
     if powerful:
         notes.to_do.append(
-            f"The service can apply {first_few(powerful)} only if it has the same permissions. Bind them to its "
-            "account, or move those roles and their bindings out of the source."
+            f"The service can apply {first_few(powerful)} only if it has the same permissions. Bind them to "
+            "its account, or move those roles and their bindings out of the source."
         )
     return rules
 
