@@ -25,6 +25,7 @@ from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContra
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
+from gitops_rollout.passthrough.attachments.objectives import forecast_objectives
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
 from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
 from gitops_rollout.passthrough.edits.forecast import EditForecast, will_hold
@@ -169,7 +170,9 @@ class Side:
         yield from self.selector_forecast.warnings(
             key, earlier.source, renames=renames, gateway=policy.gateway
         )
-        yield from forecast_bypasses(self.source, key, policy, *self.selector_forecast.indexes)
+        senders = self.selector_forecast.indexes
+        yield from forecast_bypasses(self.source, key, policy, *senders)
+        yield from forecast_objectives(self.source, key, policy.gateway, self.references, *senders)
         for stale in forecast_stale(self.pod_selectors, key, earlier.source, self.source, renames=renames):
             yield stale.problem
         if earlier is not self:

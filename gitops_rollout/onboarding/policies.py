@@ -22,6 +22,7 @@ from gitops_rollout.onboarding.proposal.policy_file import render_policy
 from gitops_rollout.onboarding.proposal.steps import replica_steps
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments, name_policy
+from gitops_rollout.passthrough.attachments.objectives import forecast_objectives
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_live_selectors, read_source_selectors
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, read_source_objects
@@ -171,7 +172,10 @@ class _Advisor:
         _, extended = forecast_attachments(self.source, canary.key, policy.gateway, self._written)
         notes = [f"{name_policy(key)} will also cover the generated objects." for key in extended]
         bypasses = forecast_bypasses(self.source, canary.key, policy, *self._senders)
-        notes += [f"{bypass.message}." for bypass in bypasses]
+        objectives = forecast_objectives(
+            self.source, canary.key, policy.gateway, self._written, *self._senders
+        )
+        notes += [f"{warning.message}." for warning in (*bypasses, *objectives)]
         notes += [f"Before its first rollout: {stale.problem.message}." for stale in self._find_stale(canary)]
         return replace(canary, notes=(*canary.notes, *notes))
 

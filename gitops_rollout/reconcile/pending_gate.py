@@ -19,6 +19,7 @@ from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.commit_message import command_trailers, read_trailers
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED
+from gitops_rollout.passthrough.attachments.objectives import OBJECTIVE_ON_ONE_POOL
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.ports import Repository
@@ -52,6 +53,7 @@ _REVIEWER_CODES = (
     GRAPH_RENAMED,
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
+    OBJECTIVE_ON_ONE_POOL,
     POLICY_NOT_ATTACHED,
     ROUTE_BYPASSED,
     SELECTORS_UNCHECKED,

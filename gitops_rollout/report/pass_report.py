@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state.model import State
 
 ROUTINE_NOTES = frozenset({"PROVEN", "ROLLED_BACK_NOW", "BASELINE", "DRAINS_FIRST", "RETURNING", "PROMOTED"})
 """Codes of the notes that report a success or an ordinary step. All other notes are warnings."""
-_LASTING_NOTES = ("EDIT_DEFERRED", "ROUTE_BYPASSED", "SCRAPED_TWICE")
+_LASTING_NOTES = ("EDIT_DEFERRED", "OBJECTIVE_ON_ONE_POOL", "ROUTE_BYPASSED", "SCRAPED_TWICE")
 """Codes of the warnings that can stay for good."""
 
 

@@ -16,6 +16,7 @@ from gitops_rollout.onboarding.survey import SourceFiles
 from tests.cli.shell import run
 from tests.onboarding.specs import serving
 from tests.project.checkout import build_kustomization
+from tests.traffic.pickers.specs import GROUPS, ONE_POOL, objective
 
 pytestmark = pytest.mark.slow
 
@@ -225,6 +226,18 @@ def test_the_role_may_apply_every_kind_of_the_source(tmp_path, applies):
     added = {"networking.k8s.io": ["ingresses", "networkpolicies"], "nvidia.com": ["dynamomodels"]}
     assert {rule["apiGroups"][0]: rule["resources"] for rule in rules} == (added if applies else {})
     assert ("dynamomodels.nvidia.com" in str(installation.notes.found)) == applies
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("group", GROUPS)
+def test_the_role_may_move_an_objective(tmp_path, group):
+    (tmp_path / "specs").mkdir()
+    (tmp_path / "specs/gold.yaml").write_text(objective(ONE_POOL, version="v1alpha2", group=group))
+    pipeline = {**PIPELINE, "source": {"url": URL, "paths": ["specs"]}, "apply": True}
+    _, built = install(tmp_path, [pipeline], source=SourceFiles(DiskTree(tmp_path), ""))
+    rule = built["ClusterRole", "gitops-rollout-apply-others"]["rules"][-1]
+    assert (rule["apiGroups"], rule["resources"]) == ([group], ["inferenceobjectives"])
+    assert {"create", "patch"} <= set(rule["verbs"])
 
 
 def test_existing_settings_are_deployed_as_they_are(user):

@@ -5,7 +5,7 @@ import yaml
 
 from tests.onboarding.cluster import create, namespace  # noqa: F401
 from tests.onboarding.proposals import propose
-from tests.traffic.pickers.specs import PICKER, PLUGINS, POOL, ROUTE, SERVING, objective
+from tests.traffic.pickers.specs import ONE_POOL, PICKER, PLUGINS, POOL, ROUTE, SERVING, objective
 
 ISTIO = ("--gateway", "serving/edge", "--gateway-implementation", "istio")
 
@@ -22,12 +22,23 @@ def test_the_existing_picker_becomes_the_template(user, routes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("pools", "is_routed"), [("poolRef: {name: chat}", False), ("poolSelector: {}", True)]
+    ("pools", "is_routed"),
+    [("poolSelector: {matchLabels: {helm.sh/chart: v1}}", False), ("poolSelector: {}", True)],
 )
 def test_no_route_is_proposed_that_an_objective_would_hold(user, pools, is_routed):
-    workload = propose(user, SERVING, PICKER, PLUGINS, POOL, ROUTE, objective(pools), options=ISTIO)
+    pool = POOL.replace("serving}", "serving, labels: {helm.sh/chart: v1}}")
+    workload = propose(user, SERVING, PICKER, PLUGINS, pool, ROUTE, objective(pools), options=ISTIO)
     assert ("gateway" in user.policy(workload)) == is_routed
     assert ("InferenceObjective serving/gold refers to" in str(workload["notes"])) != is_routed
+
+
+@pytest.mark.slow
+def test_a_route_is_proposed_for_an_objective_with_one_pool(user):
+    workload = propose(user, SERVING, PICKER, PLUGINS, POOL, ROUTE, objective(ONE_POOL), options=ISTIO)
+    assert "gateway" in user.policy(workload)
+    assert "the other revision get the default priority" in str(workload["notes"])
+    assert "also cover" not in str(workload["notes"])
+    assert user("validate", "specs").err.count("OBJECTIVE_ON_ONE_POOL") == 1
 
 
 def test_a_picker_outside_the_source_is_asked_for(user):

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, ROUTE_GROUPS
-from gitops_rollout.passthrough.attachments.gaps import has_same_effect, is_attachment
+from gitops_rollout.passthrough.attachments.gaps import has_same_effect, is_attachment, is_single_pool
 from gitops_rollout.passthrough.attachments.successors import Successor
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref, Reference
@@ -81,7 +81,7 @@ def find_unrouted(live: ReferenceIndex, successors: Iterable[Successor]) -> Iter
     for successor in successors:
         if not successor.is_picker and not _find_routes(live, successor):
             for reference in filter(is_attachment, live.to(successor.old, successor.old_labels)):
-                if live.objects[reference.origin].get("status"):
+                if live.objects[reference.origin].get("status") and not is_single_pool(reference):
                     yield Unaccepted(reference, successor)
 
 

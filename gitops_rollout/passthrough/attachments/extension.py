@@ -1,7 +1,8 @@
 """Add the generated objects to the targets of a published policy.
 
 A list of targets is extended, so that the policy keeps its age, by which gateways resolve conflicts. A policy
-that has only one target, or a full list, gets a copy for each further target.
+that has only one target, or a full list, gets a copy for each further target. An objective's only pool is
+replaced, because no request would name a copy.
 """
 
 import hashlib
@@ -14,7 +15,7 @@ from pydantic import JsonValue, TypeAdapter
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.kinds.values import without
-from gitops_rollout.passthrough.attachments.gaps import COPY_OF, TARGET_FIELDS, Gap
+from gitops_rollout.passthrough.attachments.gaps import COPY_OF, POOL_REF, TARGET_FIELDS, Gap
 from gitops_rollout.passthrough.references import OBJECTIVE, Ref
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.semantics.canonical import canonical_bytes
@@ -84,7 +85,9 @@ def extend_policy(policy: Object, targets: Iterable[AddedTarget]) -> list[Object
         entries = sequence(_value_at(extended, target.path))
         if target.entry in entries:
             continue
-        if entries and (len(entries) < _MAX_TARGETS or not has_limit):
+        if replaces_pool(policy, target):
+            extended = with_at(extended, target.path, target.entry)
+        elif entries and (len(entries) < _MAX_TARGETS or not has_limit):
             extended = with_at(extended, target.path, [*entries, target.entry])
         else:
             copy = _copy_policy(policy, target, [target.entry] if entries else target.entry)
@@ -92,6 +95,16 @@ def extend_policy(policy: Object, targets: Iterable[AddedTarget]) -> list[Object
     if recorded:
         extended = _annotate(extended, ADDED_TARGETS, json.dumps(recorded, sort_keys=True))
     return [extended, *copies.values()]
+
+
+def replaces_pool(policy: Object, target: AddedTarget) -> bool:
+    """Return whether a target takes the place of the one that the author wrote."""
+    return policy.get("kind") == OBJECTIVE and target.path == POOL_REF
+
+
+def is_moved(published: Object) -> bool:
+    """Return whether the service has replaced an objective's pool."""
+    return any(replaces_pool(published, target) for target in read_added_targets(published))
 
 
 def read_added_targets(published: Object) -> list[AddedTarget]:
@@ -106,7 +119,9 @@ def restore_policy(published: Object) -> Object:
     """Return a published policy with only the targets that its author wrote."""
     policy = published
     for target in read_added_targets(published):
-        if entries := sequence(_value_at(policy, target.path)):
+        if replaces_pool(policy, target) and _value_at(policy, target.path) == target.entry:
+            policy = with_at(policy, (*target.path, "name"), target.old.name)
+        elif entries := sequence(_value_at(policy, target.path)):
             policy = with_at(policy, target.path, [entry for entry in entries if entry != target.entry])
         annotations = without(mapping(at(policy, "metadata", "annotations")), (ADDED_TARGETS,))
         policy = with_at(policy, ("metadata", "annotations"), annotations)

@@ -14,6 +14,7 @@ from gitops_rollout.passthrough.attachments.gaps import (
     find_gaps,
     has_same_effect,
     is_attachment,
+    is_single_pool,
     original_name,
 )
 from gitops_rollout.passthrough.attachments.successors import Successor, SuccessorFinder
@@ -81,6 +82,8 @@ def check_attachments(
     unattached: dict[ObjectKey, Unattached] = {}
     extended: set[ObjectKey] = set()
     for gap in find_gaps(written, successors):
+        if is_single_pool(gap.reference) and not gap.obstacle:
+            continue  # it follows the traffic, so there is nothing to wait for
         if obstacle := gap.obstacle or _find_other_backend(written, gap, successors) or _find_overlap(gap):
             unattached.setdefault(gap.reference.origin, Unattached(gap.reference, gap.successor, obstacle))
         else:
@@ -92,6 +95,8 @@ def check_attachments(
     for gap in find_gaps(live.index, successors):
         key = replace(gap.reference.origin, name=original_name(live.index.objects[gap.reference.origin]))
         is_written = key in written.objects
+        if is_written and is_single_pool(gap.reference):
+            continue
         remedy = _SYNC if is_written else gap.obstacle or _suggest_commit(gap)
         unattached.setdefault(key, Unattached(gap.reference, gap.successor, remedy, awaits_sync=is_written))
     unlisted = (key for key in extended if (key.group, key.kind) not in live.listed)
@@ -126,6 +131,8 @@ def _find_unapplied(
     for successor in successors:
         applied = live.index.to(successor.old, successor.old_labels)
         for reference in filter(is_attachment, written.to(successor.old, successor.old_labels)):
+            if is_single_pool(reference):
+                continue
             key = reference.origin
             reached = {name for other in applied if other.origin == key for name in other.sections or ("",)}
             needed = successor.sections.keys() & reference.sections if reference.sections else {""}

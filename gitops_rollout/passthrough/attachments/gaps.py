@@ -16,6 +16,7 @@ from gitops_rollout.source.parsed_source import ObjectKey
 COPY_OF = f"{LABEL_DOMAIN}/copy-of-policy"
 """The annotation in which a generated copy names the user's policy."""
 TARGET_FIELDS = ("targetRef", "targetRefs", "targetSelector", "targetSelectors", "poolRef", "targetReference")
+POOL_REF = ("spec", "poolRef")
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +50,11 @@ def find_gaps(index: ReferenceIndex, successors: Iterable[Successor]) -> Iterato
 def is_attachment(reference: Reference) -> bool:
     """Return whether a reference attaches its object to the target, in a way that the service knows."""
     return reference.relation is Relation.TARGET or reference.path[-1] == "poolRef"
+
+
+def is_single_pool(reference: Reference) -> bool:
+    """Return whether this is an objective's only pool, which is replaced instead of being added to."""
+    return reference.origin.kind == OBJECTIVE and reference.path == POOL_REF
 
 
 def original_name(policy: Object) -> str:
@@ -92,11 +98,6 @@ def _find_obstacle(reference: Reference, policy: Object, successor: Successor) -
         (old.kind != new.kind, f"Write `gateway.backend: {old.kind}` in the RevisionRollout"),
         (not is_attachment(reference), f"The service does not know what that field means. {remedy}"),
         (is_encrypted(policy), f"It is encrypted, so the service cannot edit it. {remedy}"),
-        (
-            reference.origin.kind == OBJECTIVE and reference.path[-1] == "poolRef",
-            "Requests choose it by name, so a copy would not work. Write poolRefs, if your picker reads "
-            "llm-d.ai/v1. Otherwise remove it, or roll out without a route",
-        ),
         (
             reference.selector is not None and not reference.selects(new, successor.new_labels),
             "It selects by a label that the generated object lacks. Select by another, or by name",

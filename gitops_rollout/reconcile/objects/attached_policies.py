@@ -1,13 +1,14 @@
 """Publish the users' gateway policies so that they also apply to the generated routes and pools.
 
 Policies and routes are in different folders, which sync in any order. So a target is added as soon as its
-name is known, long before it gets a request, and is taken out only when its route must be gone.
+name is known, long before it gets a request, and is taken out only when its route must be gone. An
+objective with a single pool is the exception: it moves with the traffic.
 """
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
@@ -18,10 +19,13 @@ from gitops_rollout.passthrough.attachments.extension import (
     AddedTarget,
     close_gap,
     extend_policy,
+    is_moved,
     read_added_targets,
+    replaces_pool,
 )
 from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED, name_policy
 from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.passthrough.attachments.objectives import find_main_pool
 from gitops_rollout.passthrough.attachments.successors import (
     REPLACED_KINDS,
     Successor,
@@ -30,7 +34,7 @@ from gitops_rollout.passthrough.attachments.successors import (
 )
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import read_references
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.written_references import read_written_policies
 from gitops_rollout.reconcile.snapshot import Snapshot
@@ -69,18 +73,50 @@ class PolicyExtender:
         desired = {
             folder: {each.filename: each for each in listed} for folder, listed in passthrough.desired.items()
         }
+        in_source = {f"{folder}/{name}" for folder, files in desired.items() for name in files}
         unneeded = set(passthrough.policy_copies)
         for key, policy in policies.items():
             if not recorded[key] and published[key].get("spec") == policy.get("spec"):
                 self.warnings.extend(self._warn_of_restoring(key, targets[key]))
-            targets[key] += [target for target in recorded[key] if self._must_stay(index, key, target)]
-            for value in extend_policy(policy, targets[key]) if targets[key] else ():
+            kept = [target for target in recorded[key] if self._must_stay(index, key, target)]
+            added = [target for target in (*targets[key], *kept) if not replaces_pool(policy, target)]
+            added += self._follow_traffic(
+                policy, [*filter(self._is_still_backend, recorded[key]), *targets[key]]
+            )
+            # No version from the source overwrites a moved objective that is only retained.
+            must_restore = is_moved(published[key]) and object_path(key) not in in_source
+            for value in extend_policy(policy, added) if added or must_restore else ():
                 name = text(at(value, "metadata", "name"))
                 rendered = PassThroughObject(key.namespace, key.group, key.kind, name, emit(value).encode())
                 desired.setdefault(rendered.folder, {})[rendered.filename] = rendered
                 unneeded.discard(f"{rendered.folder}/{rendered.filename}")
         objects = {folder: tuple(files.values()) for folder, files in desired.items()}
         return replace(passthrough, desired=objects), unneeded
+
+    def _follow_traffic(self, policy: Object, targets: Collection[AddedTarget]) -> list[AddedTarget]:
+        """Return the one target that replaces an objective's pool, or none if the user's pool stays."""
+        written = mapping(at(policy, "spec", "poolRef"))
+        for target in targets:
+            if not replaces_pool(policy, target) or target.old.name != written.get("name"):
+                continue
+            if pool := self._find_main_pool(target):
+                return [replace(target, new=pool, entry={**written, "name": pool})]
+        return []
+
+    def _is_still_backend(self, target: AddedTarget) -> bool:
+        """Return whether the generated pools may still stand for the backend that a target was added for."""
+        _, state = self._owners.get((target.old.namespace, target.workload), (None, None))
+        route = state.routed.route if state and state.routed else None
+        return route is None or not route.backends or (target.old.kind, target.old.name) in route.backends
+
+    def _find_main_pool(self, target: AddedTarget) -> str:
+        workload = (target.old.namespace, target.workload)
+        if workload in self._owners:
+            _, state = self._owners[workload]
+            return find_main_pool(state)
+        is_removed = any((key.namespace, key.name) == workload for key in self.planned)
+        # A workload whose record is damaged keeps its route as it was last published.
+        return target.new if workload in self.snapshot.output.workload_trees and not is_removed else ""
 
     def _warn_of_restoring(self, policy: ObjectKey, targets: Collection[AddedTarget]) -> Iterator[Problem]:
         """Warn that a generated route has served without this policy, which an earlier release dropped."""

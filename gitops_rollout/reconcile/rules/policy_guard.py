@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cluster.observe.senders import LiveSenders
 from gitops_rollout.output.render.traffic import ROUTE
 from gitops_rollout.passthrough.attachments.acceptance import (
     Unaccepted,
@@ -21,6 +22,7 @@ from gitops_rollout.passthrough.attachments.acceptance import (
     find_unaccepted,
     find_unrouted,
 )
+from gitops_rollout.passthrough.attachments.extension import is_moved
 from gitops_rollout.passthrough.attachments.findings import (
     Attachments,
     LivePolicies,
@@ -28,12 +30,18 @@ from gitops_rollout.passthrough.attachments.findings import (
     check_attachments,
     name_policy,
 )
-from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment, is_single_pool
 from gitops_rollout.passthrough.attachments.mentions import find_mentions
+from gitops_rollout.passthrough.attachments.objectives import (
+    find_objectives,
+    warn_of_other_routes,
+    warn_of_split,
+)
 from gitops_rollout.passthrough.attachments.successors import Successor, SuccessorFinder
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
-from gitops_rollout.reconcile.rules.surroundings import ClusterReader, Surroundings
+from gitops_rollout.reconcile.rules.stranded_senders import build_finder
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import update_capacity_and_pools, with_accepted_strategy
 from gitops_rollout.rollout.plan import Plan
@@ -131,8 +139,13 @@ class PolicyCheck:
         # A policy that names stable's pool by hand would be lost with that pool.
         renamed = [self.finder.of_stable_pool(gateway, pools[state.stable], candidate)]
         unattached = dict(result.unattached)
-        for gap in find_gaps(self.live.index if self.live else self.written, renamed):
+        index = self.live.index if self.live else self.written
+        for gap in find_gaps(index, renamed):
+            if is_moved(index.objects[gap.reference.origin]):
+                continue
             remedy = f"Add {candidate.name} to its targets, or attach it to the route"
+            if is_single_pool(gap.reference):
+                remedy = "Commit it with the name of your own pool, so that it follows the traffic"
             if not unattached and gap.reference.origin not in result.unconfirmed:
                 unattached[gap.reference.origin] = Unattached(gap.reference, gap.successor, remedy)
         return replace(result, unattached=unattached)
@@ -206,10 +219,24 @@ def guard_policies(
     is_pending = lost or blocking or takes_over
     return replace(
         planned,
-        notes=(*planned.notes, *notes),
+        notes=(*planned.notes, *notes, *_warn_of_objectives(git, check, takes_over=takes_over)),
         checklist=(doubt,) if doubt and cluster is None else (),
         watches_cluster=planned.watches_cluster or bool(cluster and (is_pending or cluster.is_unreachable)),
     )
+
+
+def _warn_of_objectives(git: GitView, check: PolicyCheck, *, takes_over: bool) -> list[Problem]:
+    """Warn of the requests that miss an objective. Between rollouts, only those of other routes do."""
+    state = check.state
+    key = check.finder.key
+    pools = state.routed.pools[-1:] if state.routed else ()
+    objectives = find_objectives(check.written, check.finder.of_backends(routing.wanted_route(state), pools))
+    if not objectives:
+        return []
+    is_active = takes_over or bool(state.offered or state.candidate)
+    live = check.cluster.senders.read(key.namespace) if check.cluster and is_active else LiveSenders()
+    warnings = list(warn_of_split(git.source, objectives)) if is_active else []
+    return [*warnings, *warn_of_other_routes(build_finder(git, key, state, live), objectives)]
 
 
 def _check_before_stop(check: PolicyCheck, inputs: PlanInput, planned: Plan) -> Attachments:

@@ -90,9 +90,14 @@ spec:
 """
 
 
-def objective(pools, name="gold", version="v1"):
+GROUPS = ("llm-d.ai", "inference.networking.x-k8s.io")
+ONE_POOL = "poolRef: {group: inference.networking.k8s.io, name: chat}"
+SIDE_ROUTE = ROUTE.replace("{name: chat, n", "{name: batch, n").replace("edge", "internal")
+
+
+def objective(pools, name="gold", version="v1", group="llm-d.ai"):
     return f"""\
-apiVersion: llm-d.ai/{version}
+apiVersion: {group}/{version}
 kind: InferenceObjective
 metadata: {{name: {name}, namespace: serving}}
 spec: {{priority: 10, {pools}}}

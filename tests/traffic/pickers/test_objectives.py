@@ -37,7 +37,7 @@ def test_each_revisions_pool_joins_the_pools_of_an_objective(tmp_path, others):
         ([objective("poolSelector: {matchLabels: {tier: free}}")], False),
         ([objective(BY_INSTANCE)], True),
         ([objective(BY_INSTANCE), objective("poolSelector: {}", name="same-priority")], True),
-        ([objective("poolRef: {name: chat}", version="v1alpha2")], True),
+        ([objective("poolRef: {name: chat}", version="v1alpha2")], False),
     ],
     ids=["all", "inherited label", "other pool", "lost label", "other name", "single pool"],
 )

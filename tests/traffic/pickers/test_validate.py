@@ -75,7 +75,7 @@ def test_a_pass_warns_of_a_policy_that_earlier_releases_accepted(tmp_path):
             "podSelector: {}, ingress: [{from: [{podSelector: {matchLabels: {app: chat-epp}}}]}]",
             True,
         ),
-        ("inference.networking.x-k8s.io", "InferenceObjective", "poolRef: {name: chat}", True),
+        ("inference.networking.x-k8s.io", "InferenceObjective", "poolRef: {name: chat}", False),
         ("inference.networking.x-k8s.io", "InferenceObjective", "poolRef: {name: other}", False),
         ("networking.gke.io", "HealthCheckPolicy", "targetRef: {kind: Service, name: chat-epp}", False),
     ],
