@@ -141,6 +141,6 @@ def double_the_size_and_halve_the_count(stage, stable):
     stage.until("WaitingForGate", merges=0)
     assert count_groups(stage) == {stable: 4}
     merge_to_half(stage)
-    assert count_groups(stage) == {stable: 2, 4: 1}
+    assert count_groups(stage) == {stable: 2, 4: 2}  # the step has 75% of the new groups
     stage.until("Stable")
     assert count_groups(stage) == {4: 2}

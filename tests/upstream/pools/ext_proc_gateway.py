@@ -17,6 +17,7 @@ grpc = pytest.importorskip("grpc")
 messages = pytest.importorskip("envoy.service.ext_proc.v3.external_processor_pb2")
 _METHOD = "/envoy.service.ext_proc.v3.ExternalProcessor/Process"
 _PATH = "/v1/completions"
+OBJECTIVE = "urgent"
 
 
 @dataclass
@@ -56,6 +57,10 @@ class ExtProcGateway:
             for thread in threads:
                 thread.join()
 
+    def read_metrics(self) -> str:
+        """Return the metrics of a picker with traffic."""
+        return requests.get(f"http://{self._choose_picker().partition(':')[0]}:9090/metrics", timeout=60).text
+
     def _choose_picker(self) -> str:
         (pool,) = random.choices(*zip(*weigh_pools(self.server, self.namespace), strict=True))
         reference = pool["spec"]["endpointPickerRef"]
@@ -67,6 +72,7 @@ class ExtProcGateway:
     def _ask_picker(self, address: str, body: bytes) -> dict[str, str]:
         """Return the request's headers, as the picker has set them."""
         sent = {":method": "POST", ":path": _PATH, "content-type": "application/json"}
+        sent["x-gateway-inference-objective"] = OBJECTIVE
         headers = {"headers": [{"key": key, "raw_value": value.encode()} for key, value in sent.items()]}
         parts = (
             messages.ProcessingRequest(request_headers={"headers": headers}),

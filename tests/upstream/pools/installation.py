@@ -127,10 +127,13 @@ class PickersAndEngines:
                 env={"NAMESPACE": NAMESPACE, "POD_NAME": name},
             )
             stack.enter_context(serving(process, ports["grpc"]))
-            started = forward(address, container["ports"][0]["containerPort"], ports["grpc"])
-            forwarder = asyncio.run_coroutine_threadsafe(started, self.engines.loop).result()
-            stack.callback(self.engines.loop.call_soon_threadsafe, forwarder.close)
+            for port in (port for port in container["ports"] if port["name"] in ports):
+                self.connect(stack, forward(address, port["containerPort"], ports[port["name"]]))
             yield
+
+    def connect(self, stack: ExitStack, forwarding: Any) -> None:
+        forwarder = asyncio.run_coroutine_threadsafe(forwarding, self.engines.loop).result()
+        stack.callback(self.engines.loop.call_soon_threadsafe, forwarder.close)
 
 
 async def forward(address: str, port: int, target: int, host: str = "127.0.0.1") -> asyncio.Server:

@@ -3,7 +3,6 @@
 The gateway, the kubelet and the engines are stand-ins.
 """
 
-import asyncio
 from collections import Counter, defaultdict
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -24,7 +23,7 @@ from tests.upstream.engines import Engines
 from tests.upstream.kthena import RealController, Release, serve_kthena
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.pod_process import path_from, pod_process
-from tests.upstream.pools.ext_proc_gateway import ExtProcGateway
+from tests.upstream.pools.ext_proc_gateway import OBJECTIVE, ExtProcGateway
 from tests.upstream.pools.installation import NAMESPACE, PickersAndEngines, forward, render_chart, serving
 
 PLUGINS = {
@@ -61,9 +60,8 @@ class WithSidecars(PickersAndEngines):
                 folder = self.folder / pod["metadata"]["name"]
                 process = pod_process(self.server, folder, command, (NAMESPACE, "chat-epp"))
                 stack.enter_context(serving(process, own))
-                for started in (forward(address, 8000, own), forward("127.0.0.1", engine, 8200, address)):
-                    forwarder = asyncio.run_coroutine_threadsafe(started, self.engines.loop).result()
-                    stack.callback(self.engines.loop.call_soon_threadsafe, forwarder.close)
+                self.connect(stack, forward(address, 8000, own))
+                self.connect(stack, forward("127.0.0.1", engine, 8200, address))
             yield
 
 
@@ -75,11 +73,12 @@ class LivePickers(GatewayPlayer):
 def render_router(folder):
     values = {
         "modelServers": {"matchLabels": {"app": "chat"}},
+        "inferenceObjectives": [{"name": OBJECTIVE, "priority": 7}],
         "inferencePool": {"failureMode": "FailClose"},
         "epp": {
             "pluginsConfigFile": "pairs.yaml",
             "pluginsCustomConfig": {"pairs.yaml": yaml.safe_dump(PLUGINS)},
-            "flags": {"secure-serving": False},
+            "flags": {"secure-serving": False, "metrics-endpoint-auth": False},
         },
     }
     (folder / "values.yaml").write_text(yaml.safe_dump({"router": values}))
@@ -105,6 +104,8 @@ def test_every_request_gets_prefill_and_decode_of_one_revision(tmp_path, monkeyp
 
     def install_crds(server):
         crds.install_crds(server, *crds.ROUTES, *crds.GATEWAYS)
+        for file in path_from("LLM_D_CRDS").glob("*.yaml"):
+            server.define(yaml.safe_load(file.read_bytes()))
         return ExitStack()
 
     with ExitStack() as stack:
@@ -132,6 +133,7 @@ def test_every_request_gets_prefill_and_decode_of_one_revision(tmp_path, monkeyp
             disaggregated.roll_out(stage)
             disaggregated.abort_at_half(stage, stable=2)
             disaggregated.double_the_size_and_halve_the_count(stage, stable=2)
+            wait_until(lambda: 'priority="7"' in gateway.read_metrics())
 
     assert gateway.failed == []
     pairs = list_pairs(engines)
