@@ -412,9 +412,10 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
         return ""
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
     groups = sum(after.assured_replicas.values())
-    missing = unavailable.rounded_down(groups)
-    if sizing.has_no_surge_room(kind, state):  # stable gives up whole replicas, which may be larger
-        missing = max(missing, ceil(after.replica_weight(state.stable, None)))
+    missing = Fraction(unavailable.rounded_down(groups))
+    if sizing.has_no_surge_room(kind, state):  # stable gives up whole replicas of its own size
+        weight = after.replica_weight(state.stable, None)
+        missing = max(ceil(missing / weight) * weight, Fraction(ceil(weight)))
     minimum = groups - missing
     ready = {pod.component: Fraction() for pod in after.pods} | after.weigh(
         pod for pod in after.pods if pod.ready
