@@ -415,7 +415,7 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
     missing = Fraction(unavailable.rounded_down(groups))
     if sizing.has_no_surge_room(kind, state):  # stable gives up whole replicas of its own size
         weight = after.replica_weight(state.stable, None)
-        missing = ceil(missing / weight) * weight
+        missing = max(ceil(missing / weight) * weight, Fraction(ceil(weight)))
     minimum = groups - missing
     ready = {pod.component: Fraction() for pod in after.pods} | after.weigh(
         pod for pod in after.pods if pod.ready
