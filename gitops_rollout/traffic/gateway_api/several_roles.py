@@ -6,7 +6,10 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.modelserving.observation.pod_labels import list_listening_workers
 from gitops_rollout.traffic.gateway_api.target_port import pod_port
+from gitops_rollout.traffic.kthena.selection import ENTRY_LABEL
+from gitops_rollout.traffic.neighbours import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.validation import invalid_policy
 
@@ -72,10 +75,17 @@ def warn_of_narrowed_pools(route_input: RouteInput, gateway: Gateway) -> Iterato
             "restarts"
         )
         yield Problem(path="gateway.component", code=_NARROWED, message=message)
-    if gateway.backend is not Backend.SERVICE or len(route_input.roles.endpoints) < 2:
-        return
     for title, backend in _list_user_backends(route_input, gateway):
-        if others := [role for role in route_input.roles.behind(backend) if role != component]:
+        selector, port = backend_selector(backend), pod_port(backend)
+        if workers := list_listening_workers(route_input.source_text, selector, port):
+            message = (
+                f"{title} also selects the workers of {' and '.join(workers)}, but each revision's pool "
+                "holds only entry pods. If they take requests, make them a role of their own. Otherwise "
+                f"remove their port {port}, or select {ENTRY_LABEL}"
+            )
+            yield Problem(path="route", code=_NARROWED, message=message)
+        others = [role for role in route_input.roles.behind(backend) if role != component]
+        if others and gateway.backend is Backend.SERVICE:
             message = (
                 f"{title} also selects {' and '.join(others)}, but each revision's Service selects only "
                 f"{component}. For all of them, write backend: InferencePool with an endpoint picker"

@@ -24,12 +24,12 @@ SIDECAR = {
 
 
 def fleet(version, groups=4, workers=1):
-    """Decode takes requests through a sidecar. Workers have the pool's label, but serve nothing."""
+    """Decode takes requests through a sidecar. Workers serve nothing."""
     roles = [role("prefill", version), role("decode", version, ports=(8200,))]
     for part in roles:
         engine = {**part["entryTemplate"]["spec"]["containers"][0], "ports": []}
         part["workerReplicas"] = workers
-        part["workerTemplate"] = {"metadata": {"labels": {"app": "chat"}}, "spec": {"containers": [engine]}}
+        part["workerTemplate"] = {"spec": {"containers": [engine]}}
     roles[1]["entryTemplate"]["spec"]["initContainers"] = [SIDECAR]
     return json.dumps(yaml.safe_load(serving(*roles, groups=groups)))
 

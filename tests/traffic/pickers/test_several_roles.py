@@ -166,6 +166,14 @@ def test_a_service_that_replaces_the_pool_is_said_to_lack_prefill(tmp_path):
     assert "InferencePool chat also selects prefill" in warning.message
 
 
+@pytest.mark.parametrize(("ports", "is_named"), [((8000,), True), ((), False)])
+def test_workers_that_listen_behind_the_users_pool_are_named(tmp_path, ports, is_named):
+    workers = {"workerReplicas": 1, "workerTemplate": role("decode", ports=ports)["entryTemplate"]}
+    world = World(tmp_path)
+    world.commit(files(chat=serving(role("prefill"), role("decode") | workers), pool=ONE_PORT))
+    assert ("also selects the workers of decode" in str(world.poll().warnings)) == is_named
+
+
 def test_an_inline_route_takes_the_port_that_the_roles_share(tmp_path):
     chat = serving(role("prefill"), role("decode", ports=(8200,)))
     policy = rollout(f"{TEMPLATE}, parentRefs: [{{name: edge}}]").replace("  route: chat\n", "")

@@ -15,6 +15,7 @@ from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     role_name,
     roles_by_name,
     roles_of,
+    worker_count,
 )
 from gitops_rollout.kinds.modelserving.schema import TEMPLATE_FIELDS
 from gitops_rollout.kinds.observation.endpoint import Endpoint
@@ -23,7 +24,7 @@ from gitops_rollout.kinds.observation.ports import list_running_containers
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.semantics.memoize import memoize_by_value
 
-_ENTRY_TEMPLATE = TEMPLATE_FIELDS[0]
+_ENTRY_TEMPLATE, _WORKER_TEMPLATE = TEMPLATE_FIELDS
 LABEL_DOMAIN = "modelserving.volcano.sh"
 """The domain of Kthena's pod labels, which differs from its API group."""
 GROUP_LABEL = f"{LABEL_DOMAIN}/group-name"
@@ -47,6 +48,17 @@ def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
         f"{LABEL_DOMAIN}/",
         REVISION_LABELS,
     )
+
+
+def list_listening_workers(source_text: Object, selector: Object, port: Json) -> list[str]:
+    """Return the roles whose worker pods have a selector's labels in their template, and declare a port."""
+    return [
+        name
+        for name, role in roles_by_name(source_text).items()
+        if worker_count(role)
+        and selector.items() <= mapping(at(role, _WORKER_TEMPLATE, "metadata", "labels")).items()
+        and port in _declared_ports(mapping(role.get(_WORKER_TEMPLATE)))
+    ]
 
 
 def find_server_container(template: Object) -> Object:
