@@ -15,6 +15,8 @@ from gitops_rollout.rollout.state.facts import ObservedPod, PodState
 from gitops_rollout.rollout.state.model import Accepted, Identity, Published, Routed, Since, State
 from gitops_rollout.traffic.pools import build_pool
 from tests.project.checkout import ROOT
+from tests.traffic.pickers.fleet import AROUND, role, serving
+from tests.traffic.pickers.specs import rollout
 
 KTHENA = "modelserving.volcano.sh"
 GRAPH = """
@@ -92,6 +94,24 @@ def test_decode_pod_is_called_rather_than_prefill(tmp_path, files, engine, answe
     files.server["spec"]["inferenceEngine"] = engine
     target = find(tmp_path, files.documents, ["prefill", "decode"])
     assert (target.pod, target.answers_alone) == ("decode", answers_alone)
+
+
+@pytest.mark.parametrize(
+    ("engine", "decode_port", "answers_alone"),
+    [("vllm", 8000, True), ("sglang", 8200, True), ("sglang", 8000, False)],
+)
+def test_decode_is_called_with_a_prefill_pod_of_its_pool(tmp_path, engine, decode_port, answers_alone):
+    chat = serving(role("encode"), role("prefill"), role("decode", ports=(decode_port,)))
+    written = "---\n".join([chat.replace("vllm", engine), *AROUND, rollout()])
+    finder = build_finder(
+        tmp_path, dict(enumerate(yaml.safe_load_all(written))), ["encode", "prefill", "decode"]
+    )
+    for number, (name, pod) in enumerate(finder.live.items()):
+        pod["status"] = {"podIP": f"10.0.0.{number + 1}"}
+        pod["metadata"]["labels"]["llm-d.ai/role"] = name
+    target = finder.find("new")
+    assert (target.pod, target.port, target.prefill) == ("decode", 8000, "10.0.0.2:8000")
+    assert target.answers_alone == answers_alone
 
 
 def test_frontend_sidecar_of_a_decode_worker_is_called_behind_an_endpoint_picker(tmp_path, files):
