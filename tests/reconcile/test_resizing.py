@@ -238,3 +238,9 @@ def test_scaling_up_in_mid_rollout_gives_stable_only_its_share(world):
     assert published(world) == {1: 8, 2: 1}
     change(world, 2, 10)
     assert published(world) == {1: 9, 2: 1}
+
+
+def test_gate_counts_removed_pods_by_their_own_gpus(world):
+    start(world, IN_PLACE)
+    change(world, 2, 1, gpus=4)
+    assert "-3 pods, -3 GPUs" in gitrepo.git(world.output, "log", "-1", world.gate())

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gitops_rollout.api.impact import Impact
+from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -54,7 +54,13 @@ def warn_of_waiting_counts(kind: Kind, old: Spec, new: Spec, impact: Impact) -> 
         return impact
     # The old pods are not scaled first, and two commits would do just that.
     others = (warning for warning in impact.warnings if warning.code != "COMBINED_CHANGE")
-    return replace(impact, warnings=(*others, Problem(code=_CODE, message=message)))
+    components = []
+    for component in impact.components:
+        is_removed = component.verdict is Verdict.SCALE_ONLY and component.gpus < 0
+        ratio = compare_gpus(old, new, component.name) if is_removed else 1  # those pods have the old size
+        components.append(replace(component, gpus=int(component.gpus / ratio)))
+    warnings = (*others, Problem(code=_CODE, message=message))
+    return replace(impact, components=tuple(components), warnings=warnings)
 
 
 def _describe_waiting_counts(kind: Kind, old: Spec, new: Spec) -> str:
