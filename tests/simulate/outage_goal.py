@@ -38,6 +38,8 @@ FIRST_WIDE_SEED = 100_000
 """Lower seeds draw no Deployment, Service route or everyday event, so pinned ones keep their scenarios."""
 FIRST_RESIZED_SEED = 1_000_000
 """From here on, each commit also changes the GPUs of a replica and the count. No minutes are compared."""
+FIRST_RESIZED_AUTOSCALED_SEED = 2_000_000
+"""From here on, that also goes for the workloads whose count an autoscaler owns."""
 _RESIZINGS = ((4, 1), (4, 2), (2, 1), (6, 2), (3, 2), (1, 2), (1, 4), (2, 4), (2, 6), (2, 3))
 """The replicas before and after. Both revisions need the same GPUs in all."""
 _MINUTE = timedelta(minutes=1)
@@ -60,8 +62,9 @@ class Outcome:
     totals: Counter = field(default_factory=Counter)
 
 
-def draw_member(rng, name, pool, faults, load_minutes, *, is_wide, is_resized=False):
+def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     """Return a workload whose source has just changed, and the rounds that its policy needs."""
+    is_wide = seed >= FIRST_WIDE_SEED
     kind = rng.choice(("serving", "serving", "serving", "serving", "multi-node", "graph"))
     if is_wide and rng.random() < 0.4:
         kind = "deployment"
@@ -74,7 +77,7 @@ def draw_member(rng, name, pool, faults, load_minutes, *, is_wide, is_resized=Fa
     if "adopt" in policy or (kind == "graph" and "strategy" not in policy):
         replicas = max(2, replicas)  # one object needs two replicas to divide traffic
     resizing = {}
-    is_resized = is_resized and "replicasFrom" not in policy  # its count would be ignored
+    is_resized = seed >= (FIRST_RESIZED_AUTOSCALED_SEED if "replicasFrom" in policy else FIRST_RESIZED_SEED)
     if is_resized:
         is_divided = "adopt" in policy or (kind == "graph" and "strategy" not in policy)
         needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}
@@ -162,15 +165,7 @@ def draw_fleet(seed):
     pool = GpuPool(rng.choice((0, 0, 1, 2, 2, 4, 8)))
     load_minutes = rng.choice((5, 20, 40))
     members = [
-        draw_member(
-            rng,
-            f"m{index}",
-            pool,
-            _FLEET_FAULTS if index else _FAULTS,
-            load_minutes,
-            is_wide=seed >= FIRST_WIDE_SEED,
-            is_resized=seed >= FIRST_RESIZED_SEED,
-        )
+        draw_member(rng, f"m{index}", pool, _FLEET_FAULTS if index else _FAULTS, load_minutes, seed=seed)
         for index in range(rng.choice((1, 1, 1, 2, 2, 3)))
     ]
     return Fleet((), pool, members, is_eager=rng.random() < 0.2)

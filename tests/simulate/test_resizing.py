@@ -1,11 +1,15 @@
 """One commit changes the GPUs of a replica and the count, so that both revisions need the same GPUs."""
 
+from datetime import timedelta
+from itertools import takewhile
 from math import lcm
 
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.simulate import outage_goal
 from tests.simulate.outage_goal import run_seed
 from tests.simulate.support import graph_runs, policies
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, play, prepare
@@ -70,9 +74,34 @@ def test_single_replica_of_either_size_takes_the_accepted_downtime(old, new):
     assert count_decode(snapshots[-1]) == new
 
 
-@pytest.mark.parametrize("seed", [1_000_000, 1_000_034, 1_000_035, 1_000_049])
+@pytest.mark.parametrize(("old", "new"), [(1, 4), (2, 4)])
+def test_further_replicas_in_place_start_only_if_they_fit_beside_stable(old, new):
+    cramped = start("serving", policies.OBSERVED, new - old - 1, old, new)
+    end = cramped.world.now + timedelta(minutes=30)
+    snapshots = takewhile(lambda snapshot: snapshot.now < end, cramped.snapshots())
+    pending = max(len(snapshot.pending_gpus) for snapshot in snapshots)
+    assert pending == 0
+    hold = cramped.world.services[0].last_rendered.plan.hold
+    assert hold.kind is HoldKind.ROOM
+
+    roomy = start("serving", policies.OBSERVED, new - old, old, new)
+    snapshots = play(roomy)
+    assert_ends_on(roomy, next(filter(None, (snapshot.state.offered for snapshot in snapshots))))
+
+
+@pytest.mark.parametrize("seed", [1_000_000, 1_000_034, 1_000_035, 1_000_049, 1_000_071, 2_000_292])
 def test_drawn_fleet_keeps_its_invariants(seed):
     assert not run_seed(seed).failures
+
+
+def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_for_itself(monkeypatch):
+    monkeypatch.setattr(outage_goal, "FIRST_RESIZED_AUTOSCALED_SEED", outage_goal.FIRST_RESIZED_SEED)
+    assert not run_seed(1_000_062).failures
+
+
+@pytest.mark.xfail(strict=True, reason="the wait for a verdict includes the time in which the route lags")
+def test_stalled_route_does_not_fail_a_revision_after_a_downtime():
+    assert not run_seed(1_000_242).failures
 
 
 @pytest.mark.xfail(strict=True, reason="in rounds, a Service gives small pods as many requests as large ones")

@@ -25,6 +25,7 @@ from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
+from gitops_rollout.kinds.replica_size import compare_gpus
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.reconcile.rules.turns import find_demands
 from gitops_rollout.revision.history import REVISION_LABEL, History
@@ -66,7 +67,7 @@ def guard_room(
     successor = planned.history.spec(inputs.key, planned.history[state.offered].text, controls)
     forecast, pods = _read_forecast(inputs, planned, cluster, successor)
     check = _classify(forecast)
-    room = replace(planned.room, check=check)
+    room = replace(planned.room, check=check, needs_free_gpus=_needs_free_gpus(inputs, planned, successor))
     is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
     if cluster is not None and cluster.is_unreachable and is_observed:
         return replan(inputs.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, "the cluster, to check for room")))
@@ -99,6 +100,16 @@ def guard_room(
         room=room,
         checklist=(*planned.checklist, *filter(None, notices)),
         watches_cluster=planned.watches_cluster or cluster is not None,
+    )
+
+
+def _needs_free_gpus(inputs: PlanInput, planned: Plan, successor: Spec) -> bool:
+    state = planned.state
+    controls = controls_of(inputs.kind, state, state.stable)
+    stable = planned.history.spec(inputs.key, planned.history[state.stable].text, controls)
+    return any(
+        planned.room.started.get(name, stopped) * compare_gpus(stable, successor, name) > stopped
+        for name, stopped in planned.room.replaced.items()
     )
 
 

@@ -4,6 +4,7 @@
 2. No canary starts until the successor has a node.
 3. A canary that competes with the successor anyway gives way. That happens when a person merges both gates
    together, or when one sync applies both commits.
+4. Larger successors do not count on free GPUs that a competitor is about to use.
 
 A ROOM hold keeps a gate closed. A CAPACITY hold withdraws a canary, or keeps it queued.
 """
@@ -38,6 +39,8 @@ def _hold_stops(rivals: Sequence[Contender], stopping: list[Contender], now: dat
     for rival in stopping:
         # A forecast has judged the pending pods already, and knows their sizes.
         ahead = unseen + pending if rival.room.check is RoomCheck.UNCHECKED else unseen
+        if rival.room.needs_free_gpus:
+            ahead = ahead + [other for other in rivals if _claims_free_gpus(other, rival, now)]
         if others := [other for other in ahead if other is not rival]:
             yield rival.key, hold_behind(others, HoldKind.ROOM)
 
@@ -108,6 +111,17 @@ def _has_unseen_pods(rival: Contender, now: datetime) -> bool:
     """Return whether a canary's new pods are published, but may not have reached the scheduler yet."""
     is_new = rival.room.adds_pods or (rival.is_unsynced and rival.idle_time(now) < PATIENCE)
     return is_new and rival.is_loading_canary
+
+
+def _claims_free_gpus(other: Contender, growing: Contender, now: datetime) -> bool:
+    """Return whether `other` will start pods that the forecast of `growing` cannot see yet."""
+    if other.room.adds_pods or (other.is_unsynced and other.idle_time(now) < PATIENCE):
+        return True
+    if other.room.replaced:  # of two that stop pods, only one may wait for the other
+        return other.room.needs_free_gpus and other.takes_gate and other.key < growing.key
+    health = other.state.health
+    is_loading = health is not None and health.notServingSince is not None and not other.waits
+    return other.room.has_given_up and (is_loading or other.idle_time(now) < 1)
 
 
 def _is_exposed(rival: Contender, now: datetime) -> bool:

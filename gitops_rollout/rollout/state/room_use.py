@@ -25,6 +25,8 @@ class RoomUse:
     """The replicas of stable that stop before their successors have a node."""
     started: Thresholds = field(default_factory=dict)
     """The number of those successors, if the revisions differ in size."""
+    needs_free_gpus: bool = False
+    """Whether the successors need more GPUs than those replicas free."""
     leaves_gap: bool = False
     """Whether the successors are created only after those replicas have gone."""
     check: RoomCheck = RoomCheck.UNCHECKED

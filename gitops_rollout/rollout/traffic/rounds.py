@@ -201,13 +201,21 @@ def _count_by_size(kind: Kind, state: State, replaced: Thresholds) -> tuple[Thre
     if not replaced or not gates.changes_counts(counting, state, state.stable):
         return replaced, {}
     stopped = {}
+    started = dict(replaced)
     for name, count in replaced.items():
         sizes = Sizes.of(counting, state, name)
         if strategy_traits(kind).object_per_revision:
             stopped[name] = sizes.to_stable(count, round_up=True)
+        elif state.candidate:
+            stopped[name] = count
+        elif kind.splits and sizes.candidate > sizes.stable:
+            # The further replicas start at once, and count as unavailable until they are ready.
+            added = sizes.candidate - sizes.stable
+            stopped[name] = max(0, count - added)
+            started[name] = max(count, added)
         else:  # the first gate also removes the replicas beyond the new count
-            stopped[name] = count + (0 if state.candidate else max(0, sizes.stable - sizes.candidate))
-    return stopped, replaced
+            stopped[name] = count + max(0, sizes.stable - sizes.candidate)
+    return stopped, started
 
 
 def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None) -> Thresholds:
@@ -236,6 +244,8 @@ def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None
         scopes = kind.ordinal_scopes(state.accepted.controls)
         if state.phase is RolloutPhase.REPLACING:  # the former candidate's pods restart too
             before = dict(counts)
+        elif state.candidate is None and gates.changes_counts(kind, state, state.stable):
+            before = {name: max(count, gate.counts.get(name, 0)) for name, count in before.items()}
         replaced = {
             name: min(before[name] - kept, scopes[name].max_unavailable)
             for name, kept in (gate.partition or {}).items()
