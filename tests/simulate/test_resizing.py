@@ -107,3 +107,8 @@ def test_stalled_route_does_not_fail_a_revision_after_a_downtime():
 @pytest.mark.xfail(strict=True, reason="in rounds, a Service gives small pods as many requests as large ones")
 def test_rounds_behind_a_service_load_both_sizes_alike():
     assert not run_seed(1_000_089).failures
+
+
+@pytest.mark.xfail(strict=True, reason="stable's pod stops before the node for its successor has come")
+def test_larger_replica_in_place_waits_for_its_node_with_full_capacity():
+    assert not run_seed(2_000_689).failures
