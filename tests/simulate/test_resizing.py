@@ -112,3 +112,8 @@ def test_rounds_behind_a_service_load_both_sizes_alike():
 @pytest.mark.xfail(strict=True, reason="stable's pod stops before the node for its successor has come")
 def test_larger_replica_in_place_waits_for_its_node_with_full_capacity():
     assert not run_seed(2_000_689).failures
+
+
+@pytest.mark.xfail(strict=True, reason="a postponed candidate keeps a large replica while stable lacks room")
+def test_postponed_rollout_behind_a_service_makes_room_for_stable():
+    assert not run_seed(2_000_013).failures
