@@ -244,7 +244,7 @@ def test_44_3_scaling_to_zero_and_back_keeps_the_split() -> None:
     stage = half_way()
     stage.source(graph(B, dict.fromkeys(REPLICAS, 0))).settle()
     assert stage.sizes == {A: dict.fromkeys(REPLICAS, 0), B: dict.fromkeys(REPLICAS, 0)}
-    stage.source(graph(B, dict.fromkeys(REPLICAS, 2))).settle().through("drained")
+    stage.source(graph(B, dict.fromkeys(REPLICAS, 2))).settle()
     assert stage.sizes == {A: dict.fromkeys(REPLICAS, 1), B: dict.fromkeys(REPLICAS, 1)}
     assert stage.traffic == ([], [(A, 50), (B, 50)])
 

@@ -138,6 +138,17 @@ def test_count_that_follows_its_size_in_a_second_commit_does_not_shrink_stable(w
 
 
 @both_strategies
+def test_count_that_only_restores_the_gpus_in_a_second_commit_does_not_grow_stable(world, policy):
+    start(world, policy, chat(1, 1, gpus=4))
+    change(world, 2, 1)
+    change(world, 2, 4)
+    assert published(world) == {1: 1}
+    change(world, 2, 8)
+    assert published(world) == {1: 2}
+    assert finish(world) == {2: 8}
+
+
+@both_strategies
 def test_third_size_and_revert_each_have_their_own_count(world, policy):
     start(world, policy)
     change(world, 2, 2, gpus=2)

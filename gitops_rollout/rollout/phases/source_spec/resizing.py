@@ -209,6 +209,8 @@ class _Resizer:
             ratio = compare_gpus(old, source, name)
             kept[name] = basis.kept.get(name, before[name])
             written[name] = basis.written.get(name) or count
+            if written[name] == kept[name] == before[name] == count * ratio:
+                written[name] = count  # it only gives smaller replicas the GPUs that stable has
             if was_parked and count and not kept[name]:  # nothing shows how many replicas it had
                 kept[name] = max(1, int(count * ratio))
             scaled = scale_count(kept[name], written[name], count, ratio)
