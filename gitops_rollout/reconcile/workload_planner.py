@@ -37,6 +37,7 @@ from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
+from gitops_rollout.rollout.traffic.routing import changed_components
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 
 
@@ -82,8 +83,11 @@ class WorkloadPlanner:
             rendered = decide(inputs, published, self._surroundings(snapshot, location, published))
             checklist = (*rendered.plan.checklist, *describe_move(snapshot.desired_state, key, rendered.plan))
             notes, state = rendered.plan.notes, rendered.state
-            if state.offered is not None and key in snapshot.source.specs:
-                notes += tuple(warn_of_mixed_pairs(snapshot.source, key, state.accepted.parsed_policy))
+            stable, offered = map(rendered.plan.history.get, (state.stable, state.offered))
+            if stable is not None and offered is not None and key in snapshot.source.specs:
+                policy = state.accepted.parsed_policy
+                changed = changed_components(location.kind, stable.text, offered.text)
+                notes += tuple(warn_of_mixed_pairs(snapshot.source, key, policy, changed=changed))
             return replace(rendered, plan=replace(rendered.plan, checklist=checklist, notes=notes))
         return self._plan_unpublished(snapshot, location, inputs, published)
 

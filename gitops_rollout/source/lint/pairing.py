@@ -1,6 +1,6 @@
 """Find the places where a rollout could pair prefill of one revision with decode of another."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from gitops_rollout.api.json_values import mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
@@ -27,9 +27,18 @@ _ONE_REVISION_KEYS = frozenset({GROUP_LABEL, REVISION_LABEL, *REVISION_LABELS})
 
 
 def warn_of_mixed_pairs(
-    source: Source, key: WorkloadKey, policy: Policy, neighbours: Neighbours | None = None
+    source: Source,
+    key: WorkloadKey,
+    policy: Policy,
+    neighbours: Neighbours | None = None,
+    *,
+    changed: Collection[str] | None = None,
 ) -> Iterator[Problem]:
-    """Yield a warning for each such place. `neighbours` may add the cluster's objects to the source's."""
+    """Yield a warning for each such place.
+
+    `neighbours` may add the cluster's objects to the source's. `changed` are the roles that a rollout
+    changes, if that is known: an unchanged role belongs to both revisions, so it takes two to mix them.
+    """
     spec, kind = source.specs[key], source.kinds[key.kind].under(policy.strategy)
     roles = Roles(kind, spec.text, key.name)
     labelled = any(PHASE_LABEL in pods.template_labels for pods in roles.endpoints.values())
@@ -37,7 +46,8 @@ def warn_of_mixed_pairs(
         return
     neighbours = neighbours or source.passthrough.neighbours(key.namespace)
     causes = list(_describe_other_workloads(source, key, roles, neighbours))
-    if roles.prefill and _runs_two_revisions(StepForecast(policy, kind, spec)):
+    can_mix = changed is None or len(changed) > 1
+    if roles.prefill and can_mix and _runs_two_revisions(StepForecast(policy, kind, spec)):
         causes += _describe_pools(roles, neighbours, policy.gateway)
         causes += _describe_services(roles, neighbours)
         causes += _describe_model_servers(source, key, roles, policy.gateway)

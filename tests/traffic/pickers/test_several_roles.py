@@ -230,6 +230,8 @@ def test_a_shared_pool_lists_only_the_ports_of_both_revisions(tmp_path, before, 
 
 def test_the_gate_says_that_one_pool_pairs_two_revisions(tmp_path):
     world = start(tmp_path, pairs(), rollout="")
+    world.commit({"specs/chat.yaml": serving(role("prefill"), role("decode", 2))})
+    assert "PAIRS_MIXED" not in codes(world.poll())
     world.commit({"specs/chat.yaml": pairs(2)})
     assert "PAIRS_MIXED" in codes(world.poll())
     text = " ".join(gitrepo.git(world.output, "log", "-1", "--format=%B", world.gate()).split())
