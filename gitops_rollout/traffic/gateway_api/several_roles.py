@@ -1,4 +1,4 @@
-"""Give a route's pools all roles of the user's InferencePool, and name each role that would be left out."""
+"""Record which roles the generated pools select, and warn if they omit pods that the user's pool has."""
 
 from collections.abc import Iterator
 from dataclasses import replace
