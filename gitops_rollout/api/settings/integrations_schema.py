@@ -260,6 +260,9 @@ class MetricsModel(StrictModel):
     headers: Annotated[dict[str, str], AfterValidator(_check_headers)] = Field(
         default={}, description="Extra headers without secrets, such as {X-Scope-OrgID: serving}."
     )
+    match_labels: dict[str, str] = Field(
+        default={}, description="Labels that select this cluster's series, such as {cluster: prod-eu}."
+    )
 
     @model_validator(mode="after")
     def _require_single_auth_method(self) -> "MetricsModel":
@@ -283,7 +286,8 @@ class MetricsModel(StrictModel):
 def metrics_settings(model: MetricsModel) -> MetricsSettings:
     token, username, password = (Secret(*location) if any(location) else None for location in model.secrets)
     headers = tuple(sorted(model.headers.items()))
-    return MetricsSettings(model.url, token, username, password, model.ca_file, headers)
+    labels = tuple(sorted(model.match_labels.items()))
+    return MetricsSettings(model.url, token, username, password, model.ca_file, headers, labels)
 
 
 def _check_http_url(value: str) -> str:

@@ -174,6 +174,9 @@ class PipelineModel(StrictModel):
     cluster: ClusterModel | None = Field(
         default=None, description="The cluster to observe. Without it, reviewers confirm that pods are ready."
     )
+    sync_cluster: PlaceModel | None = Field(
+        default=None, description="The cluster in which Flux or Argo CD runs; `cluster` by default."
+    )
     after: list[Name] = Field(
         default=[], description="The pipelines that must finish a rollout first, such as [staging]."
     )
@@ -458,6 +461,7 @@ def _build_pipeline(model: PipelineModel) -> Pipeline:
         forge=forge,
         previews=previews,
         cluster=cluster_settings(model.cluster) if model.cluster else None,
+        sync_cluster=cluster_settings(model.sync_cluster) if model.sync_cluster else None,
         apply=model.apply,
         allowed_namespaces=_tuple_or_none(model.allowed_namespaces),
         allowed_cluster_kinds=_tuple_or_none(model.allowed_cluster_kinds),

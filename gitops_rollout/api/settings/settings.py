@@ -167,6 +167,8 @@ class MetricsSettings:
     """The certificate authority to trust; None: the system's."""
     headers: tuple[tuple[str, str], ...] = ()
     """Extra request headers, such as X-Scope-OrgID to select a tenant. Never secrets."""
+    match_labels: tuple[tuple[str, str], ...] = ()
+    """The labels, with their values, that mark this pipeline's cluster in a shared Prometheus."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,6 +302,8 @@ class Pipeline:
     dynamo_version: str | None = None
     """The release of Dynamo's operator, such as `v1.6`; None: not configured."""
     chart_repositories: tuple[ChartRepository, ...] = ()
+    sync_cluster: ClusterSettings | None = None
+    """The cluster in which Flux or Argo CD runs; None: `cluster`."""
 
     @property
     def label(self) -> str:
