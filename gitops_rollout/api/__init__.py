@@ -9,7 +9,7 @@ validate user input.
 
 `hold` is the reason why a due step must wait, `targets` has each revision's addresses for a user's own route,
 and `rbac` describes permissions. `duration` parses durations, and `kind_names` the spellings of a kind.
-`failure_odds` is the sequential test for a share of failed requests.
+`failure_odds` is the sequential test for a share of failed requests. `pipeline_graph` orders pipelines.
 
 Sub-packages: `policy` (rollout policies), `settings` (the settings file), `metrics` (built-in checks),
 `router` (the routers' management API), `spelling` (values as people type them) and `text` (masking and

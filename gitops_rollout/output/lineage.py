@@ -27,18 +27,21 @@ class Lineage:
 
     location: WorkloadLocation
     head: str | None
+    known_commits: tuple[str, ...] = ()
+    """The value of `commits`, if the caller has it already."""
 
     @cached_property
-    def _commits(self) -> tuple[str, ...]:
-        if self.head is None:
-            return ()
+    def commits(self) -> tuple[str, ...]:
+        """The commits that changed the workload's folder, newest first."""
+        if self.head is None or self.known_commits:
+            return self.known_commits
         return self.location.repository.changed_on_first_parent(
             self.head, self.location.folder, MAX_FOLDER_VERSIONS
         )
 
     def states(self) -> Iterator[tuple[str, State]]:
         """Yield each commit with a readable rollout file and its state, the newest first."""
-        for commit in self._commits:
+        for commit in self.commits:
             raw = self.location.repository.read(commit, f"{self.location.folder}/{rollout_file.NAME}")
             state = _parse_state(self.location.key, raw) if raw is not None else None
             if state is not None:

@@ -6,8 +6,8 @@ aborts alone, without the source.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
 
@@ -41,6 +41,7 @@ from gitops_rollout.pipeline.connections import (
     resolve_repository_url,
 )
 from gitops_rollout.pipeline.diagnosis import check_forge, with_recorded_failures
+from gitops_rollout.pipeline.other_pipelines import OtherClones, RecordReader
 from gitops_rollout.pipeline.wiring import Commands, PipelineParts, is_urgent
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
 from gitops_rollout.reconcile.pass_cache import (
@@ -65,6 +66,8 @@ _CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
 @dataclass(slots=True)
 class PipelineRunner(PipelineParts):
     """One pipeline with its repositories open. Get one from `open_pipeline`."""
+
+    _other_clones: OtherClones = field(default_factory=OtherClones, kw_only=True)
 
     def run_pass(self, now: datetime, commands: Commands | None = None) -> Report:
         """Run one pass, and carry out the users' `commands` as part of it."""
@@ -411,7 +414,13 @@ class PipelineRunner(PipelineParts):
     def earlier_environments(self) -> EarlierEnvironments:
         """A new reader of the pipelines in `after`, which reads each of them once."""
         read_status = partial(_read_environment, self.settings)
-        return EarlierEnvironments(self.pipeline.after, read_status, pipeline=self.pipeline.name)
+        return EarlierEnvironments(
+            self.pipeline.after,
+            read_status,
+            pipeline=self.pipeline.name,
+            after={pipeline.name: pipeline.after for pipeline in self.settings.pipelines},
+            read_record=RecordReader(self, self._other_clones).read,
+        )
 
     def _list_refs(self) -> RemoteRefs:
         return self._reconciler(self.output, {}, PassCache(), self.earlier_environments).list_refs()
@@ -477,7 +486,7 @@ def open_pipeline(settings: Settings, pipeline: Pipeline, *, plans: bool = True)
         raise BadSettings(
             "output.branch: source and output are the same branch; name another branch for the output"
         )
-    with PipelineRunner.open(settings, pipeline, plans=plans) as runner:
+    with PipelineRunner.open(settings, pipeline, plans=plans) as runner, closing(runner._other_clones):
         yield runner
 
 

@@ -52,22 +52,32 @@ def decide_within_limit(  # noqa: PLR0913
     rollout are planned last, when the number of occupied slots is known. Among them, those that already have
     a gate branch come first. With `cluster`, canaries also give way to workloads that are not planned.
     """
-    in_progress: list[WorkloadKey] = []
+    changed = [key for key in snapshot.workload_kinds if str(key) not in unchanged]
+    # An unchanged workload can only have its first gate open, and that occupies a slot.
+    at_rest = (key for key in snapshot.workload_kinds if limit is not None and str(key) in unchanged)
+    in_progress = [key for key in at_rest if snapshot.gates_of(key)]
     queue: list[tuple[bool, str, WorkloadKey]] = []  # (has no gate yet, waiting since, workload)
-    changed: list[WorkloadKey] = []
-    for key in snapshot.workload_kinds:
-        if str(key) not in unchanged:
-            changed.append(key)
-        elif limit is not None and snapshot.gates_of(key):
-            # An unchanged workload can only have its first gate open, and that occupies a slot.
-            in_progress.append(key)
+    displacing: list[tuple[WorkloadKey, WorkloadDecision]] = []
     pods = ManagedPods(cluster, snapshot.workload_kinds, snapshot.source.specs) if cluster else None
     for key, (location, decision) in _take_turns(
         snapshot, sorted(changed), limit, decide, now or datetime.now(UTC), pods=pods
     ):
         if limit is not None and isinstance(decision, RenderedPlan) and _starts_rollout(decision):
-            queue.append((not snapshot.gates_of(key), decision.state.since.changed, key))
+            follows_rollout = decision.previous_state is not None and decision.previous_state.candidate
+            queue.append(
+                (bool(follows_rollout) or not snapshot.gates_of(key), decision.state.since.changed, key)
+            )
             continue
+        if limit is not None and isinstance(decision, RenderedPlan) and _gives_up_slot(decision):
+            displacing.append((key, (location, decision)))
+            continue
+        in_progress += [key] if _is_in_progress(decision) else []
+        yield location, decision
+    # A successor would go to the end of the queue, so the running rollout goes on unless all have a slot.
+    rivals = [*in_progress, *(key for *_, key in queue)]
+    lacks_slots = limit is not None and len(rivals) + len(displacing) > limit
+    for key, unheld in displacing:
+        location, decision = decide(key, _queue_hold(rivals, limit or 0)) if lacks_slots else unheld
         in_progress += [key] if _is_in_progress(decision) else []
         yield location, decision
     for *_, key in sorted(queue):
@@ -127,10 +137,26 @@ def _starts_rollout(rendered: RenderedPlan) -> bool:
     """Return whether the plan opens or takes the first step of a rollout that is not a rollback."""
     if rendered.state.offered is None or targets_former_stable(rendered.state):
         return False
-    had_candidate = rendered.previous_state is not None and rendered.previous_state.candidate is not None
-    return not had_candidate and (
+    return not _keeps_candidate(rendered) and (
         rendered.state.candidate is not None or rendered.plan.gate_to_open is not None
     )
+
+
+def _keeps_candidate(rendered: RenderedPlan) -> bool:
+    """Return whether an earlier rollout goes on. One that has just ended leaves no slot to its successor."""
+    before, state = rendered.previous_state, rendered.state
+    return (
+        before is not None
+        and None not in (before.candidate, state.candidate)
+        and before.stable == state.stable
+    )
+
+
+def _gives_up_slot(rendered: RenderedPlan) -> bool:
+    """Return whether the plan withdraws a running candidate for a newer revision."""
+    before, state = rendered.previous_state, rendered.state
+    is_withdrawn = before is not None and before.runs_candidate and state.offered is None
+    return is_withdrawn and any(note.code == "DRAINS_FIRST" for note in rendered.plan.notes)
 
 
 def _is_in_progress(decision: WorkloadReport | RenderedPlan | WaitingRollout) -> bool:

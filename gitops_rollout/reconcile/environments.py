@@ -1,8 +1,7 @@
-"""Hold a rollout until it has completed in earlier environments (`after` in the settings).
+"""Hold a rollout for the other pipelines that `after` in the settings connects with this one.
 
-Revision ids differ between environments, but source commits do not. So a rollout may advance once each
-earlier pipeline has read a source commit that contains ours, and reports the workload's counterpart as
-Stable. `source.counterparts` finds the counterpart. Rollbacks and aborts never wait for another environment.
+This module finds a workload's counterpart in each of them, by `source.counterparts`, and lets the planner ask
+`clearance` about its revisions. Rollbacks and aborts never wait for another environment.
 
 A workload without a counterpart is not held, because it may exist in this environment only. It gets a
 warning instead, until its annotation says so. It is held wherever a counterpart may merely be out of sight,
@@ -15,17 +14,23 @@ from datetime import datetime
 from functools import cached_property
 
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.pipeline_graph import list_earlier, list_watched
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.reconcile.clearance import ClearanceJudge, describe_unreadable
+from gitops_rollout.reconcile.pipeline_record import PipelineRecord
+from gitops_rollout.reconcile.snapshot import list_workloads
+from gitops_rollout.reconcile.trials import Outcome, Result
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.reasons import Reason
 from gitops_rollout.report.workload_status import Tense, status_of
 from gitops_rollout.rollout.plan import Plan, plan
 from gitops_rollout.rollout.state.gate import REPLICAS, targets_former_stable
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
+from gitops_rollout.rollout.state.pipeline_order import Clearance, PipelineOrder
 from gitops_rollout.source.counterparts import (
     COUNTERPART_ANNOTATION,
     NamedCounterparts,
@@ -77,6 +82,7 @@ class Counterparts:
     """Why they cannot be determined, worded to follow the pipeline's name. It holds the rollout."""
     warning: Problem | None = None
     """Set if none was found, or only doubtful ones."""
+    is_unreadable: bool = False
 
 
 @dataclass
@@ -89,6 +95,35 @@ class EarlierEnvironments:
     """The status by pipeline name and commit, or a message saying why it could not be read."""
     pipeline: str = ""
     """The name of the pipeline that waits."""
+    after: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The setting `after` of every pipeline."""
+    read_record: Callable[[str], PipelineRecord] | None = None
+    """Reads a pipeline from Git alone, and may raise RolloutError. Without it, `read_status` has to do."""
+    _records: dict[str, Environment | str] = field(default_factory=dict, init=False)
+
+    def add_order(self, inputs: PlanInput, source: Source | None) -> PlanInput:
+        """Let the planner ask about each of a workload's revisions."""
+        is_followed = any(self.pipeline in earlier for earlier in self.after.values())
+        if inputs.desired.order is not None or not (self.names or is_followed):
+            return inputs
+        subject = (inputs.key, inputs.source_commit, inputs.now, source)
+
+        def find_keys(name: str) -> Sequence[WorkloadKey] | Outcome:
+            found = self.find_counterparts(name, *subject)
+            if found.obstacle:
+                return Outcome(Result.PENDING, found.obstacle)
+            # Without a warning, the annotation says that there is none.
+            return found.keys if found.keys or found.warning else Outcome(Result.PASSED, has_run=True)
+
+        def ask_status(*_: object) -> Clearance:
+            hold = self.find_hold(*subject)
+            return Clearance(hold, hold.subject if hold else ())
+
+        order = PipelineOrder(ask_status, has_predecessors=bool(self.names))
+        if self.read_record is not None:
+            judge = ClearanceJudge(inputs, self.pipeline, self._graph, self.read_record, find_keys)
+            order = replace(order, find_clearance=judge.find_clearance)
+        return replace(inputs, desired=replace(inputs.desired, order=order))
 
     def plan_workload(
         self,
@@ -97,32 +132,43 @@ class EarlierEnvironments:
         precomputed: Plan | None = None,
         source: Source | None = None,
     ) -> Plan:
-        """Plan a workload, holding its new revision back if an earlier pipeline is not finished.
+        """Plan a workload, holding back the revisions that other pipelines have not cleared.
 
         `precomputed` is the plan for `inputs`, if the caller already has it.
         """
-        planned = precomputed or plan(inputs, published)
-        if not self.names or planned.state.offered is None or planned.blocked:
+        ordered = self.add_order(inputs, source)
+        planned = (precomputed if ordered is inputs else None) or plan(ordered, published)
+        state = planned.state
+        is_pending = state.queued or (state.offered is not None and not targets_former_stable(state))
+        watched = list_watched(self._graph, self.pipeline) if is_pending and not planned.blocked else []
+        if not watched:
             return planned
         subject = (inputs.key, inputs.source_commit, inputs.now, source)
-        if hold := self.find_hold(*subject):
-            planned = plan(inputs.with_holds(hold), published)
-        if targets_former_stable(planned.state):
-            return planned
-        found = [self.find_counterparts(name, *subject) for name in self.names]
-        warnings = (counterparts.warning for counterparts in found if counterparts.warning)
-        planned = replace(planned, notes=(*planned.notes, *warnings))
-        # Keep polling while a gate is open: a rollback of the counterpart closes it, but moves none of our
-        # refs.
-        relies_on_counterpart = planned.gate_to_open and any(counterparts.keys for counterparts in found)
-        return replace(planned, look_again=inputs.now) if relies_on_counterpart else planned
+        found = {name: self.find_counterparts(name, *subject) for name in watched}
+        # A workload that only some regions have still follows staging.
+        follows = any(found[name].keys for name in list_earlier(self._graph, self.pipeline))
+        warnings = [found[name].warning for name in self.names if found[name].keys or not follows]
+        if unread := [name for name in watched if name not in self.names and found[name].is_unreadable]:
+            message = f"{first_few(unread)} cannot be read, so a failure there would not hold this rollout"
+            warnings.append(Problem(code=COUNTERPART_UNKNOWN, message=message))
+        matched = tuple(
+            (name, each.keys[0]) for name, each in found.items() if each.keys and not each.warning
+        )
+        planned = replace(planned, notes=(*planned.notes, *filter(None, warnings)), counterparts=matched)
+        # Keep polling: events in other pipelines close a gate or clear a revision, but move none of our refs.
+        relies_on_counterpart = planned.gate_to_open and any(each.keys for each in found.values())
+        return replace(planned, look_again=inputs.now) if relies_on_counterpart or state.queued else planned
+
+    @cached_property
+    def _graph(self) -> Mapping[str, Sequence[str]]:
+        return {**self.after, self.pipeline: self.names}
 
     def hold_reasons(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None = None) -> str:
         """Describe the earlier pipelines that a workload is waiting for; empty if there are none."""
         return str(self.find_hold(key, commit, now, source) or "")
 
     def find_hold(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None) -> Hold | None:
-        """Return a hold that names the earlier pipelines which a workload is waiting for, if any."""
+        """Return a hold unless the earlier pipelines are stable at a commit. A pass asks by revision."""
         reasons = {
             name: reason
             for name in self.names
@@ -141,12 +187,14 @@ class EarlierEnvironments:
             return Counterparts(obstacle=f"because {COUNTERPART_ANNOTATION} cannot be read: {error}")
         if named == ():
             return Counterparts()
-        environment = self._read_environment(name, commit, now)
+        environment = self._list_workloads(name, commit, now)
         if isinstance(environment, str):
-            return Counterparts(obstacle=environment)
-        if named is None:
+            return Counterparts(obstacle=environment, is_unreadable=True)
+        missing = [workload_ref(other) for other in named or () if other not in environment.workloads]
+        # An annotation that does not fit another pipeline was written for those in `after`.
+        if named is None or (missing and name not in self.names):
             return self._infer_counterparts(name, environment, key, source)
-        if missing := [workload_ref(other) for other in named if other not in environment.workloads]:
+        if missing:
             return Counterparts(obstacle=f"which has no {missing[0]}: correct {COUNTERPART_ANNOTATION}")
         return Counterparts(named)
 
@@ -188,6 +236,21 @@ class EarlierEnvironments:
         if unfinished:
             yield f"where {first_few(unfinished)}"
 
+    def _list_workloads(self, name: str, commit: str, now: datetime) -> Environment | str:
+        """Return a pipeline with the workloads of its source and its output, or why it cannot be read."""
+        if self.read_record is None:
+            return self._read_environment(name, commit, now)
+        if name not in self._records:
+            try:
+                record = self.read_record(name)
+                keys, _ = list_workloads(record.kinds, record.source, record.output)
+            except RolloutError as error:
+                self._records[name] = describe_unreadable(error)
+            else:
+                report = Report(name, record.head, record.output.head, tuple(map(WorkloadReport, keys)))
+                self._records[name] = Environment(report, record.contains(commit), record.source)
+        return self._records[name]
+
     def _read_environment(self, name: str, commit: str, now: datetime) -> Environment | str:
         if self.read_status is None:
             return "which has not been read yet"
@@ -195,7 +258,7 @@ class EarlierEnvironments:
             try:
                 self._statuses[name, commit] = self.read_status(name, commit, now)
             except RolloutError as error:
-                self._statuses[name, commit] = f"which cannot be read now: {error}"
+                self._statuses[name, commit] = describe_unreadable(error)
         return self._statuses[name, commit]
 
 

@@ -45,7 +45,7 @@ _HOLD_OWNERS = {
     HoldKind.ROOM: "the cluster's operator",
 }
 """The person or system that can end each kind of hold."""
-_HOLDS_WITH_SEPARATE_REMEDY = (HoldKind.FREEZE, HoldKind.DRY_RUN_REFUSED)
+_HOLDS_WITH_SEPARATE_REMEDY = (HoldKind.FREEZE, HoldKind.DRY_RUN_REFUSED, HoldKind.ENVIRONMENT)
 """The messages of these holds name only the cause, so the status shows their remedy as well."""
 _OPT_OUT_HELD = Display(
     "no RevisionRollout names it, but it cannot opt out yet; {stable} stays",

@@ -5,5 +5,6 @@ defines `Revision` and converts it to and from a ControllerRevision. `identity` 
 its content. `history` finds, numbers and prunes the revisions of one workload (`History`), and chooses the
 labels that identify them on pods, to which `release_groups` adds one. `config_maps` makes the content of
 ConfigMaps part of a revision. `legacy` reads the history that an older Kthena wrote, and `describe` formats
-revisions for users. `workload_objects` tells a published workload from other objects of its kind. No I/O.
+revisions for users. `workload_objects` tells a published workload from other objects of its kind.
+`changed_fields` compares changes across workloads. No I/O.
 """

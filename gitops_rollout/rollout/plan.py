@@ -21,7 +21,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import Target
-from gitops_rollout.api.workload import Spec
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.controller_profile import is_gate_open
@@ -141,6 +141,8 @@ class Progress:
     deferred_hold: Hold | None = None
     """A hold that takes effect once the current round is finished."""
     room: RoomUse = NO_ROOM_USE
+    counterparts: tuple[tuple[str, WorkloadKey], ...] = ()
+    """The same workload in other pipelines, as far as a pending revision has made it necessary to look."""
 
 
 @dataclass(frozen=True, slots=True)

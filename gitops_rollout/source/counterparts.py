@@ -70,13 +70,16 @@ def infer_counterparts(
     same_file = [other for other in candidates or same_kind if file and earlier_files[other] == file]
     if same_file:
         return sorted(_most_similar(key, same_file))
-    environment_words = {word for name in pipelines for word in _words(name)}
+    own_stem = name_stem(key.name, pipelines)
+    return sorted(
+        candidates or (other for other in same_kind if name_stem(other.name, pipelines) == own_stem)
+    )
 
-    def stem(name: str) -> list[str]:
-        return [word for word in _words(name) if word not in environment_words]
 
-    own_stem = stem(key.name)
-    return sorted(candidates or (other for other in same_kind if stem(other.name) == own_stem))
+def name_stem(name: str, pipelines: Collection[str]) -> tuple[str, ...]:
+    """Return the words of a name, without those of the pipelines' names."""
+    environment_words = {word for pipeline in pipelines for word in _words(pipeline)}
+    return tuple(word for word in _words(name) if word not in environment_words)
 
 
 def has_similar_name(key: WorkloadKey, other: WorkloadKey) -> bool:

@@ -49,7 +49,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     inputs, warnings = hold_for_profile(replace(inputs, kind=kind), published, cluster, open_gates)
     inputs, rename_warnings = keep_former_names(inputs, published, source)
     inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
-    inputs, trial_plan = surroundings.observe(inputs)
+    inputs, trial_plan = surroundings.observe(surroundings.earlier_environments.add_order(inputs, source))
 
     def run_planner(inputs: PlanInput, precomputed: Plan | None = None) -> Plan:
         if inputs.command is not None and (why := why_command_refused(inputs, published)):

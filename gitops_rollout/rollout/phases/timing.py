@@ -24,8 +24,10 @@ from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.phases import postponement, promotion, unattended
 from gitops_rollout.rollout.phases.soak_demand import find_soak_demand
+from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -85,6 +87,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         if inputs.desired.presence is Presence.PRESENT and inputs.desired.problems:
             holds.append(find_unknown_policy(inputs.desired, builder.state))
         holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
+        holds.append(_find_pipeline_hold(inputs, builder, gate))
         next_block_at = calendar.next_closing(inputs.now)
     deferred = None
     if gate is not None and rounds.finishes_round(inputs.kind, builder.state, gate):
@@ -121,6 +124,25 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     still_ahead = opens_at is not None and opens_at > inputs.now
     opens_at = opens_at if still_ahead else None
     return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, None if hold else deferred)
+
+
+def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
+    """Return the hold of other pipelines. A failure that is newer than an override holds again."""
+    offered = builder.history.get(builder.state.offered)
+    if offered is None or gate is None:
+        return None
+    clearance = succession.find_clearance(inputs, builder, offered)
+    promoted = _find_override(inputs, builder, gate)
+    if clearance.hold is None or (promoted is not None and promoted.override and not clearance.is_rejected):
+        return None
+    if not clearance.needs_decision:
+        return clearance.hold
+    steps = {step.name for step in gates.rollout_steps(inputs.kind, builder.state)}
+    command = (
+        f"gitops-rollout promote {workload_ref(inputs.key)} --pipeline {inputs.installation} "
+        f"--to {gate.base_step if gate.base_step in steps else gates.COMPLETE} --override --reason TEXT"
+    )
+    return replace(clearance.hold, remedy=f"commit a correction, or go ahead here with `{command}`")
 
 
 def _list_holds_within_round(gate: Gate) -> tuple[HoldKind, ...]:
@@ -168,7 +190,11 @@ def _without_overridden(
     """Return the calendar and the other holds, except for those that `promote --override` has lifted."""
     desired, namespace = inputs.desired, inputs.key.namespace
     if promoted is None or not promoted.override:
-        return Calendar(builder.policy.windows, desired.freezes, namespace), desired.all_holds
+        # A running rollout has its slot. Only its successor would have to queue.
+        holds = (
+            hold for hold in desired.all_holds if hold.kind is not HoldKind.QUEUE or not builder.rolling_out
+        )
+        return Calendar(builder.policy.windows, desired.freezes, namespace), tuple(holds)
     freezes = [freeze for freeze in desired.freezes if freeze.name not in promoted.freezes]
     lifted = (HoldKind.QUEUE, HoldKind.CAPACITY, HoldKind.ROOM, HoldKind.ENVIRONMENT)
     holds = (hold for hold in desired.all_holds if hold.kind not in lifted)

@@ -53,6 +53,8 @@ class Promotion:
     """Whether those gates ignore closed windows, the queue, earlier environments and `freezes`."""
     freezes: tuple[str, ...] = ()
     """The names of the freezes that were overridden. A later one holds the rollout again."""
+    pipelines: tuple[str, ...] = ()
+    """The `Clearance.causes` that were overridden. They stay so after `step`, until the attempt ends."""
 
 
 class _Published(Protocol):

@@ -65,6 +65,7 @@ class StateChanges(TypedDict, total=False):
     earlyTraffic: dict[str, int]
     brokenStable: bool
     kept: tuple[KeptField, ...]
+    queued: tuple[model.Origin, ...]
 
 
 class PublishedChanges(TypedDict, total=False):

@@ -28,6 +28,7 @@ from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Finding, Obser
 from gitops_rollout.rollout.state.followed_service import FollowedService
 from gitops_rollout.rollout.state.kept_fields import KeptField
 from gitops_rollout.rollout.state.model import RolloutFile
+from gitops_rollout.rollout.state.pipeline_order import PipelineOrder
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.traffic.pools import Pool
@@ -157,6 +158,7 @@ class Desired:
     """Whether its spec is still in the source, but no RevisionRollout names it."""
     may_be_unread: bool = False
     """Whether its HELD spec may be in a file or a chart that cannot be read now."""
+    order: PipelineOrder | None = field(default=None, compare=False)
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -287,13 +287,13 @@ class Held:
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """The source change that last asked for a revision. No step depends on it."""
+    """The source change that last asked for a revision. It relates revisions across pipelines."""
 
     revision: str
     commit: str = ""
     """The commit that made the change; empty if it is unknown."""
     head: str = ""
-    """The source's head when the revision was offered; empty before that."""
+    """The source's head when the revision was offered or queued; empty before that."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -533,6 +533,14 @@ class State:
     """Whether stable was last seen unable to start, so that a downtime can break no client."""
     earlyTraffic: dict[str, int] = field(default_factory=dict)  # noqa: N815
     """By probe, the attempt in which its first sound answers may end a downtime, until it has passed."""
+    queued: tuple[Origin, ...] = ()
+    """The source's pending revisions besides the offered one, oldest first. Only with `after`."""
+
+    @property
+    def has_failed_check(self) -> bool:
+        """Return whether a check has failed in this attempt, and has not ended it."""
+        has_failed = any(not verdict.passed for verdict in self.verdicts if verdict.attempt == self.attempt)
+        return has_failed or (self.health is not None and self.health.failedCheck)
 
     @property
     def unreviewed_answers(self) -> CheckVerdict | None:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.model import Origin, State
 
 
 def as_requested(state: State, revision: Revision) -> Revision:
@@ -12,6 +12,14 @@ def as_requested(state: State, revision: Revision) -> Revision:
     if origin is not None and origin.head and origin.revision == revision.id != state.stable:
         return replace(revision, commit=origin.commit)
     return revision
+
+
+def find_origin(state: State, revision: Revision) -> Origin:
+    """Return the source change that last asked for an offered or queued revision."""
+    for origin in (*state.queued, state.origin):
+        if origin is not None and origin.head and origin.revision == revision.id:
+            return origin
+    return Origin(revision.id, revision.commit, revision.commit)
 
 
 def grouping_commit(state: State, revision: Revision) -> str:

@@ -17,7 +17,7 @@ def live_revisions(state: State) -> frozenset[str]:
     - the former stable revisions within the policy's `rollbackWindow`;
     - `held`, the target of a `rollback` command;
     - `rejected`, a declined, aborted or failed revision, which the user may retry;
-    - `postponed`, which is offered again;
+    - `postponed`, which is offered again, and `queued`, which may still pass an earlier pipeline;
     - those of `graphs`, which have a workload object of their own;
     - `baselines`, which were imported from the history of the workload's controller.
     """
@@ -27,9 +27,8 @@ def live_revisions(state: State) -> frozenset[str]:
     rejected = state.rejected.revision if state.rejected is not None else None
     postponed = state.postponed.revision if state.postponed is not None else None
     graphs = [graph.revision for graph in state.graphs] + [pin.revision for pin in state.baselines]
-    return frozenset(
-        revision for revision in (*named, held, rejected, postponed, *graphs) if revision is not None
-    )
+    queued = [entry.revision for entry in state.queued]
+    return frozenset(filter(None, (*named, held, rejected, postponed, *queued, *graphs)))
 
 
 def prune_history(builder: PlanBuilder) -> History:

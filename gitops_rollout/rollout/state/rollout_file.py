@@ -71,6 +71,7 @@ _OPTIONAL_FIELDS = {
     "waking",
     "earlyTraffic",
     "brokenStable",
+    "queued",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (
@@ -122,6 +123,7 @@ _OPTIONAL_NESTED_FIELDS = {
     "routed": ("removed", "services"),
     "withdraw": ("unlisted",),
     "postponed": ("shortage",),
+    "promoted": ("pipelines",),
 }
 
 

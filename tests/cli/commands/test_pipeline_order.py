@@ -51,12 +51,10 @@ def run_on_pipeline(team: Team, pipeline: str, *words: str) -> CommandResult:
 
 def test_production_waits_until_the_revision_is_stable_in_staging(team: Team) -> None:
     commit_image(team, "engine:2")
-    assert (
-        "waiting for staging, where ms/chat -n serving is PassDue"
-        in run_on_pipeline(team, "production", "once").out
-    )
-    run_on_pipeline(team, "staging", "once")
-    assert "is WaitingForGate" in " ".join(run_on_pipeline(team, "production", "once").out.split())
+    for _ in ("staging has not seen it", "staging's gate is open"):
+        printed = " ".join(run_on_pipeline(team, "production", "once").out.split())
+        assert "waiting for staging, where ms/chat -n serving has not started this change" in printed
+        run_on_pipeline(team, "staging", "once")
     for _ in ("all", "complete"):
         run_on_pipeline(team, "staging", "gate", "approve", *CHAT)
     assert "needs approval: update all pods" in run_on_pipeline(team, "production", "once").out
@@ -122,7 +120,7 @@ def test_the_annotation_names_the_counterpart_or_says_that_there_is_none(team: T
 
     outcome("none", "engine:1")
     commit_image(team, "engine:2", "staging")
-    assert "staging, where ms/chat -n serving is PassDue" in outcome("staging=ms/chat")
+    assert "staging, where ms/chat -n serving has not started" in outcome("staging=ms/chat")
     assert "staging, which has no ms/gone -n serving" in outcome("ms/gone")
     assert "'chat' is not a workload" in outcome("chat")
     assert gates(team) == []
@@ -153,11 +151,11 @@ def test_overlays_that_rename_a_shared_base_wait_for_staging(tmp_path):
         gitrepo.commit_files(team.source, "main", {"base/chat.yaml": serving(image=image) + "# edited\n"})
         run_on_pipeline(team, "staging", "once")
         result = run_on_pipeline(team, "production", "once")
-    assert "staging, where ms/test-chat -n test is WaitingForGate" in " ".join(result.out.split())
+    assert "staging, where ms/test-chat -n test has not started" in " ".join(result.out.split())
 
     staging = ("ms/test-chat", "-n", "test")
     run_on_pipeline(team, "staging", "abort", *staging)
-    assert "ms/test-chat -n test is Aborted" in " ".join(
+    assert "ms/test-chat -n test was aborted" in " ".join(
         run_on_pipeline(team, "production", "once").out.split()
     )
     gitrepo.commit_files(team.source, "main", {"staging/kustomization.yaml": "resources: ["})
@@ -208,7 +206,7 @@ def test_a_change_to_a_config_map_of_the_base_waits_for_staging(tmp_path):
     }
     pass_both(team, files)
     printed = pass_both(team, {"base/engine.yaml": config("engine", "changed")})
-    assert "staging, where ms/test-chat -n serving is WaitingForGate" in printed
+    assert "staging, where ms/test-chat -n serving has not started" in printed
     applied = [path for path in gitrepo.paths(team.output) if path.startswith("production/serving/_others/")]
     assert applied
     assert not any("changed" in gitrepo.read(team.output, "main", path) for path in applied)
@@ -227,6 +225,6 @@ def test_releases_of_one_chart_wait_for_staging_whatever_their_names_and_values(
     }
     pass_both(team, {**chart(serving=SERVING), **releases})
     printed = pass_both(team, chart(serving=SERVING.replace("engine:", "newer:")))
-    assert printed.count("waiting for staging, where ms/chat-test -n test is WaitingForGate") == 2
+    assert printed.count("waiting for staging, where ms/chat-test -n test has not started") == 2
     # Only the release with an unrelated name is in doubt.
     assert (printed.count("COUNTERPART_UNKNOWN"), "production/embed.yaml: metadata" in printed) == (1, True)

@@ -8,12 +8,15 @@ The command itself counts as the merge of a due gate that starts pods. If both r
 it starts the pods of all steps up to the target.
 """
 
+from dataclasses import replace
+
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, promotion, timing
 from gitops_rollout.rollout.phases.commands import verdicts
 from gitops_rollout.rollout.phases.observation import checks, unhealthy_stable
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.phases.unattended import decide_unattended
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -62,6 +65,7 @@ def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBu
 
     active = [freeze.name for freeze in inputs.desired.freezes if freeze.is_active(inputs.now)]
     promoted = Promotion(state.attempt, target, command.override, tuple(active) if command.override else ())
+    promoted = replace(promoted, pipelines=_list_overridden_pipelines(inputs, builder, command))
     builder = verdicts.waive_checks(inputs, builder, bypassed_checks(state, due, target), command.reason)
     builder = builder.renew_approval().with_state(promoted=promoted).with_postponement(retryAt=None)
 
@@ -80,6 +84,15 @@ def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBu
             else ". Each gate on the way opens at once; merge it to confirm that the cluster is ready"
         )
     return builder.note("PROMOTED", message)
+
+
+def _list_overridden_pipelines(inputs: PlanInput, builder: PlanBuilder, command: Command) -> tuple[str, ...]:
+    earlier = builder.approvals.promotion
+    causes = earlier.pipelines if earlier is not None else ()
+    offered = builder.history.get(builder.state.offered)
+    if command.override and offered is not None:
+        causes += succession.find_clearance(inputs, builder, offered).causes
+    return causes
 
 
 def _why_not_ahead(inputs: PlanInput, builder: PlanBuilder, gate: Gate, command: Command) -> str:
@@ -150,7 +163,11 @@ def _describe_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate, target: 
 
 def _why_gate_closed(inputs: PlanInput, builder: PlanBuilder, command: Command, gate: Gate) -> str:
     """Explain why a freeze, a window or another wait blocks a promotion. Empty if none, or if overridden."""
-    waits = timing.gate_timing(inputs, builder.with_state(promoted=None), gate)
+    earlier = builder.approvals.promotion
+    # An earlier override still counts for other pipelines, but not for the calendar or the queue.
+    waits = timing.gate_timing(
+        inputs, builder.with_state(promoted=earlier and replace(earlier, override=False)), gate
+    )
     obstacle = str(waits.hold or waits.deferred_hold or "")
     if inputs.desired.presence is Presence.UNSEEN and not gates.advances_former_stable(
         inputs.kind, builder.state, gate

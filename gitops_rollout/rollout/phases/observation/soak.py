@@ -44,9 +44,13 @@ def track_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Pl
 
 
 def _remember_failure(inputs: PlanInput, builder: PlanBuilder, step: Step) -> PlanBuilder:
-    """Each round restarts the checks, so one that has failed under `onFailure: Hold` would hold nothing."""
+    """Each round restarts the checks, so one that has failed under `onFailure: Hold` would hold nothing.
+
+    Other pipelines also learn of the failure from this record.
+    """
     health = builder.state.health
-    if health is None or builder.policy.capacity.max_surge is None or not has_failing_check(inputs, step):
+    is_needed = builder.policy.capacity.max_surge is not None or inputs.desired.order is not None
+    if health is None or not is_needed or not has_failing_check(inputs, step):
         return builder
     return builder.with_state(health=replace(health, failedCheck=True))
 

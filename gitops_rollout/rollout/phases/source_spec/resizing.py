@@ -103,7 +103,9 @@ def find_last_source(state: State, history: History) -> Revision | None:
     if state.held is not None:
         return next((revision for revision in history if revision.digest == state.held.insteadOf), None)
     waiting = state.rejected or state.postponed
-    return history.get(state.offered or (waiting.revision if waiting else state.stable))
+    current = state.offered or (waiting.revision if waiting else state.stable)
+    pending = filter(None, map(history.get, (current, *(entry.revision for entry in state.queued))))
+    return max(pending, key=lambda revision: revision.number, default=None)
 
 
 def record_sizes(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:

@@ -15,17 +15,18 @@ from functools import partial
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
-from gitops_rollout.api.policy.policy import Deletion, OnNewRevision
+from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.own_counts import with_own_counts
+from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.revision.client_changes import predict_client_changes
 from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
 from gitops_rollout.rollout.phases import fix_forward
-from gitops_rollout.rollout.phases.source_spec import replica_ownership, resizing
+from gitops_rollout.rollout.phases.source_spec import replica_ownership, resizing, succession
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import rollout_steps
@@ -237,7 +238,9 @@ def offer_wanted_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -
         message = "the source wants another revision: the rollback ends"
         builder, held = builder.with_state(held=None).note("HOLD_ENDED", message), None
     recorded = builder.history.get(held.revision) if held else builder.find_recorded(inputs.kind, spec.text)
-    return _move_towards(inputs, builder, recorded or build_revision(inputs, builder, spec))
+    wanted = recorded or build_revision(inputs, builder, spec)
+    builder, wanted = succession.select_revision(inputs, builder, wanted)
+    return succession.drop_offered(_move_towards(inputs, builder, wanted))
 
 
 def continue_held_rollback(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -251,8 +254,11 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
     if builder.state.is_replacing_load and wanted.id != builder.state.offered:
         builder = _offer_candidate_again(inputs, builder)
     state = builder.state
-    # A rejection (decline, abort or failure) lasts only while that same revision is wanted.
-    if state.rejected is not None and wanted.id != state.rejected.revision:
+    # A rejection (decline, abort or failure) lasts only while that same revision is wanted. It is committed
+    # first, because other pipelines read it from the branch's history.
+    is_uncommitted = builder.previous is not None and builder.previous.rejected != state.rejected
+    awaits_commit = is_uncommitted and builder.rolling_back and inputs.desired.order is not None
+    if state.rejected is not None and wanted.id != state.rejected.revision and not awaits_commit:
         builder = builder.with_state(rejected=None)
     if wanted.id == state.stable:
         if state.is_superseded or state.postponed is not None:
@@ -271,7 +277,7 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
 def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> PlanBuilder:
     """Offer a new revision, unless the candidate must finish or leave first. `state` has its rejection."""
     may_replace = not state.is_declined and fix_forward.may_replace_load(inputs, builder)
-    if may_replace and not _has_to_wait(builder, state, wanted):
+    if may_replace and not succession.why_successor_waits(inputs, builder, state, wanted):
         offering = _offer_from_source(inputs, builder, wanted)
         if fix_forward.can_take_place(inputs, offering):
             return offering
@@ -307,6 +313,11 @@ def _offer_candidate_again(inputs: PlanInput, builder: PlanBuilder) -> PlanBuild
 
 def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> PlanBuilder:
     """Offer the source's revision, and record the change that asks for it."""
+    if origin := next((entry for entry in builder.state.queued if entry.revision == revision.id), None):
+        builder = _start_attempt(_relabel(inputs, builder, revision), revision)
+        return (
+            builder if revision.commit == origin.commit == origin.head else builder.with_state(origin=origin)
+        )
     commit = inputs.find_change()
     if builder.history.get(revision.id) is None:
         revision = replace(revision, commit=commit)
@@ -316,14 +327,24 @@ def _offer_from_source(inputs: PlanInput, builder: PlanBuilder, revision: Revisi
     return builder.with_state(origin=Origin(revision.id, commit, inputs.source_commit))
 
 
+def _relabel(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> PlanBuilder:
+    """Derive a queued revision's pod labels from today's stable, so that unchanged components keep theirs."""
+    state = builder.state
+    if revision.id == state.candidate or state.graph(revision.id) is not None:
+        return builder
+    spec = builder.history.spec(inputs.key, revision.text, state.accepted.controls)
+    labelled = replace(revision, injection=_build_labels(inputs, builder, spec, revision.id))
+    return replace(builder, history=builder.history.record(labelled))
+
+
 def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> str:
     """Explain why a new revision does not replace the candidate now, or return ""."""
     message = "the new revision starts when this rollout has ended"
     remedy = "If the candidate is bad, abort it"
     if _is_stable_unavailable(inputs, builder, state):
         return f"{message}, because stable cannot take the traffic back. {remedy}"
-    if _has_to_wait(builder, state, wanted):
-        return message
+    if why := succession.why_successor_waits(inputs, builder, state, wanted):
+        return why
     if not pacing.returns_in_rounds(inputs.kind, builder.history, state):
         return ""
     if inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is not Answer.YES:
@@ -361,19 +382,6 @@ def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State
     return is_cramped or stable_capacity.is_published_empty(inputs, builder)
 
 
-def _has_to_wait(builder: PlanBuilder, state: State, wanted: Revision) -> bool:
-    """Return whether a new revision must wait for the current rollout to end (`onNewRevision: Wait`).
-
-    Rollbacks do not wait, whether by command or to a former stable revision. Nothing waits for a declined
-    rollout or one that lacks room, which may never end.
-    """
-    rolling_out = state.phase is RolloutPhase.ROLLING_OUT
-    # A `rollback` command has chosen a target that is not offered yet.
-    commanded = state.held is not None and state.held.revision != state.offered
-    waits = builder.policy.on_new_revision is OnNewRevision.WAIT and wanted.id not in state.stables
-    return waits and rolling_out and not commanded and state.rejected is None and not state.lacks_room
-
-
 def offer_revision(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
     """Start a new attempt that offers `revision`, and record it as the newest revision."""
     history = builder.history
@@ -409,6 +417,18 @@ def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revis
     kind, history = inputs.kind, builder.history
     digest = history.new_digest(kind, spec.text)
     revision_id = unused_revision_id(history, digest)
+    # Reuse the recorded text of unchanged parts, preferring stable's and then the newest, so that
+    # reformatting restarts no pod.
+    recorded = [history[builder.state.stable], *reversed(history.revisions)]
+    text = kind.keep_spelling([revision.text for revision in recorded], spec.text)
+    labels = _build_labels(inputs, builder, spec, revision_id)
+    return Revision(
+        revision_id, digest, history.next_number, text, labels, inputs.source_commit, spec.config_maps
+    )
+
+
+def _build_labels(inputs: PlanInput, builder: PlanBuilder, spec: Spec, revision_id: str) -> Injection:
+    kind, history = inputs.kind, builder.history
     controls = _hold_back(inputs, builder, builder.state.accepted.controls, spec.controls)
     workload_label = None if kind.labels_by_component(controls) else revision_id
     labels = build_pod_labels(kind, history[builder.state.stable], spec.text, workload_label)
@@ -416,13 +436,7 @@ def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revis
     if needs_revision_labels(kind, policy, spec.text):
         labels = add_revision_label(labels, history[builder.state.stable], revision_id)
     recorded = [history[builder.state.stable], *reversed(history.revisions)]
-    labels = add_release_group_label(labels, group_by_component(kind, policy, spec.controls), recorded)
-    # Reuse the recorded text of unchanged parts, preferring stable's and then the newest, so that
-    # reformatting restarts no pod.
-    text = kind.keep_spelling([revision.text for revision in recorded], spec.text)
-    return Revision(
-        revision_id, digest, history.next_number, text, labels, inputs.source_commit, spec.config_maps
-    )
+    return add_release_group_label(labels, group_by_component(kind, policy, spec.controls), recorded)
 
 
 def correct_soak_clock(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
