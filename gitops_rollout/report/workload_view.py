@@ -113,6 +113,11 @@ class WorkloadView:
     """Why it returns to stable, if that has stopped moving."""
 
     @property
+    def queued(self) -> tuple[str, ...]:
+        """Return the source's other revisions that wait for an earlier pipeline or for this rollout."""
+        return tuple(entry.revision for entry in self.state.queued) if self.state is not None else ()
+
+    @property
     def extent(self) -> str:
         """Describe how much is published as the candidate, such as `2 of 4 groups`; empty if nothing."""
         return describe_candidate_extent(self.key, self.state) if self.state is not None else ""
@@ -157,6 +162,7 @@ class WorkloadView:
             "outage": self.outage,
             "position": {"number": position.number, "steps": steps} if position else None,
             "update": asdict(change) if change else None,
+            "queued": [*self.queued],
             "targets": [target.to_json() for target in self.targets],
             "room": self.room.to_json() if self.room else None,
             "capacity": [

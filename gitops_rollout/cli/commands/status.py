@@ -14,6 +14,7 @@ from typing import Annotated, NoReturn
 import typer
 
 from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.pipeline_graph import list_earlier
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
@@ -106,7 +107,12 @@ def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, Rollou
             error.args = (complete_text(str(error), selected.cli_options),)
             errors[selected.pipeline.name] = error
         else:
-            statuses.append(PipelineStatus(report, selected.formatter(Tense.IS).for_report(report)))
+            formatter = selected.formatter(Tense.IS).for_report(report)
+            after = {pipeline.name: pipeline.after for pipeline in selected.settings.pipelines}
+            # All earlier ones, so that a pipeline which lacks the workload does not separate the others.
+            statuses.append(
+                PipelineStatus(report, formatter, (*sorted(list_earlier(after, report.pipeline)),))
+            )
     return statuses, errors
 
 

@@ -34,6 +34,8 @@ class Line:
     """A second line."""
     is_observed: bool = True
     """Whether its pods were read."""
+    group: tuple["Line", ...] = ()
+    """The lines of the same workload in all connected pipelines, in rollout order."""
 
     @property
     def health_label(self) -> str:
@@ -58,10 +60,26 @@ def describe_briefly(view: WorkloadView) -> tuple[str, ...]:
 
 
 def sort_lines(lines: Sequence[Line]) -> list[Line]:
-    """Sort by health, then by name. The pipelines of one workload stay in the order of the settings."""
-    return sorted(
-        lines, key=lambda line: (line.view.health.rank, line.view.key.namespace, line.view.key.name)
-    )
+    """Sort by health, then by name. The pipelines of one workload stay together, in their order."""
+
+    def position(line: Line) -> tuple[int, str, str, str, int]:
+        group = line.group or (line,)
+        first = group[0].view.key
+        worst = min(member.view.health.rank for member in group)
+        index = [(member.pipeline, member.view.key) for member in group].index((line.pipeline, line.view.key))
+        return worst, first.namespace, first.name, group[0].pipeline if line.group else "", index
+
+    return sorted(lines, key=position)
+
+
+def describe_revisions(view: WorkloadView) -> str:
+    """Name stable, the revision that the rollout heads for, and the number of queued ones."""
+    if view.state is None:
+        return ""
+    text = view.state.stable
+    if view.change is not None:
+        text += f" → {view.change.revision} ({view.change.summary})"
+    return f"{text}; {len(view.queued)} queued" if view.queued else text
 
 
 def show_lines(lines: Sequence[Line], *, as_table: bool = False) -> None:

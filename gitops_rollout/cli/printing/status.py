@@ -1,13 +1,22 @@
 """Print the output of `status`: the overview of all pipelines, or one workload in detail."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from gitops_rollout.api.pipeline_graph import list_earlier
 from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import cut, show_line, width
-from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_lines, show_totals, sort_lines
+from gitops_rollout.cli.printing.overview import (
+    Line,
+    describe_briefly,
+    describe_revisions,
+    show_lines,
+    show_totals,
+    sort_lines,
+)
 from gitops_rollout.cli.printing.rollouts import show_all_problems
 from gitops_rollout.report.pass_report import Report
+from gitops_rollout.report.pipeline_groups import group_places
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.status_formatter import StatusFormatter
 
@@ -18,6 +27,7 @@ class PipelineStatus:
 
     report: Report
     formatter: StatusFormatter
+    after: tuple[str, ...] = ()
 
     @property
     def lines(self) -> list[Line]:
@@ -32,6 +42,30 @@ class PipelineStatus:
         return lines
 
 
+def _list_lines(pipelines: Sequence[PipelineStatus]) -> list[Line]:
+    """Return the sorted lines. Those of a workload with several pipelines also name their revisions."""
+    lines = {(line.pipeline, line.view.key): line for pipeline in pipelines for line in pipeline.lines}
+    groups = group_places(
+        {pipeline.report.pipeline: pipeline.after for pipeline in pipelines},
+        {
+            (pipeline.report.pipeline, workload.key): workload.counterparts
+            for pipeline in pipelines
+            for workload in pipeline.report.workloads
+        },
+    )
+    listed = []
+    for place, line in lines.items():
+        group = tuple(lines[member] for member in groups[place])
+        revisions = describe_revisions(line.view)
+        if len(group) == 1:
+            listed.append(line)
+        elif line.view.change is not None or line.view.queued:
+            listed.append(replace(line, group=group, extras=(), below=revisions))
+        else:
+            listed.append(replace(line, group=group, extras=(revisions, *line.extras)))
+    return sort_lines(listed)
+
+
 def show_overview(
     pipelines: Sequence[PipelineStatus], unread: Sequence[str] = (), namespace: str | None = None
 ) -> None:
@@ -39,15 +73,16 @@ def show_overview(
 
     `unread` names the pipelines that could not be read.
     """
-    lines = sort_lines([line for pipeline in pipelines for line in pipeline.lines])
+    lines = _list_lines(pipelines)
+    urgent = min(lines, key=lambda line: line.view.health.rank, default=None)
     for name in unread:
         show_line(cut(f"✖ Pipeline {name} cannot be read; its workloads are missing here.", width()), "red")
-    if lines:
+    if urgent is not None:
         show_totals(lines)
         show_line("")
         show_lines(lines, as_table=True)
         show_line("")
-        _show_next_action(pipelines, lines[0])
+        _show_next_action(pipelines, urgent)
     elif pipelines:
         show_line(f"There are no workloads{f' in namespace {namespace}' if namespace else ''}.")
     unobserved = [
@@ -58,7 +93,7 @@ def show_overview(
     if unobserved:
         where = f" for {', '.join(unobserved)}" if len(unobserved) < len(pipelines) else ""
         show_line(cut(f"Pod health is unknown: no cluster is configured{where}.", width()), "dim")
-    if lines and lines[0].view.health is not Health.HEALTHY:
+    if urgent is not None and urgent.view.health is not Health.HEALTHY:
         show_line(cut("For details and commands, add a workload's name to this command.", width()), "dim")
     for pipeline in pipelines:
         show_all_problems(pipeline.report, pipeline=pipeline.report.pipeline * (len(pipelines) > 1))
@@ -76,8 +111,11 @@ def _show_next_action(pipelines: Sequence[PipelineStatus], urgent: Line) -> None
 
 
 def show_details(pipelines: Sequence[PipelineStatus], *, verbose: bool) -> None:
-    is_first = True
-    for pipeline in pipelines:
+    together = [line for line in _list_lines(pipelines) if line.group]
+    show_lines(together, as_table=True)
+    is_first = not together
+    after = {pipeline.report.pipeline: pipeline.after for pipeline in pipelines}
+    for pipeline in sorted(pipelines, key=lambda each: len(list_earlier(after, each.report.pipeline))):
         report, formatter = pipeline.report, pipeline.formatter
         workloads = [Details(workload, formatter.view(workload), formatter) for workload in report.workloads]
         for details in sorted(workloads, key=lambda details: details.view.health.rank):

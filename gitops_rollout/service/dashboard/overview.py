@@ -6,6 +6,8 @@ from dataclasses import asdict, dataclass, replace
 from urllib.parse import urlencode
 
 from gitops_rollout.api.json_values import parse_natural
+from gitops_rollout.api.pipeline_graph import After
+from gitops_rollout.report.pipeline_groups import group_places
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.service.dashboard.rows import NOT_OBSERVED, Row
 
@@ -80,15 +82,31 @@ class Overview:
     pipelines: Sequence[str]
     namespaces: Sequence[str]
     """Like `pipelines`, those of all rows; empty if there is no workload."""
+    followers: frozenset[str] = frozenset()
+    """The places of the rows that continue the workload above them, in a later pipeline."""
 
 
-def build_overview(rows: Sequence[Row], wanted: Filter) -> Overview:
-    """Select the rows to show, the worst health first. Within one health, they keep their order."""
+def group_rows(rows: Sequence[Row], after: After) -> dict[str, list[Row]]:
+    """Return, by `Row.place`, the rows of the same workload in all connected pipelines, in rollout order."""
+    if not any(after.values()):
+        return {row.place: [row] for row in rows}
+    by_place = {(row.pipeline, row.key): row for row in rows}
+    groups = group_places(after, {place: row.counterparts for place, row in by_place.items()})
+    return {row.place: [by_place[member] for member in groups[place]] for place, row in by_place.items()}
+
+
+def build_overview(rows: Sequence[Row], wanted: Filter, after: After | None = None) -> Overview:
+    """Select the rows to show, the worst health first. Within one health, they keep their order.
+
+    A workload's rows in the pipelines that `after` connects stay together, at the place of the worst.
+    """
     selected = [row for row in rows if wanted.selects(row)]
     counts = Counter(row.shown_health for row in selected)
-    listed = sorted(
+    by_health = sorted(
         filter(wanted.selects_health, selected), key=lambda row: [*_TILES].index(row.shown_health)
     )
+    groups = group_rows(by_health, after or {})
+    listed = [*{member.place: member for row in by_health for member in groups[row.place]}.values()]
     pages = max(1, -(-len(listed) // PAGE_SIZE))
     page = min(pages, parse_natural(wanted.page) or 1)
     return Overview(
@@ -99,4 +117,5 @@ def build_overview(rows: Sequence[Row], wanted: Filter) -> Overview:
         pages,
         sorted({row.pipeline for row in rows}),
         sorted({row.namespace for row in rows}),
+        frozenset(member.place for group in groups.values() for member in group[1:]),
     )

@@ -24,7 +24,7 @@ from gitops_rollout.report.reasons import Reason
 from gitops_rollout.service.dashboard.event_stream import stream_changes
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
 from gitops_rollout.service.dashboard.openapi import openapi_document
-from gitops_rollout.service.dashboard.overview import Filter, build_overview
+from gitops_rollout.service.dashboard.overview import Filter, build_overview, group_rows
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, read_rollout_detail
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
@@ -70,7 +70,7 @@ class Dashboard:
 
     def list_page(self, _request: Request) -> Response:
         """Render the rollouts that match the query parameters, failures first."""
-        overview = build_overview(self._rows(), Filter.from_query(_request.query_params))
+        overview = build_overview(self._rows(), Filter.from_query(_request.query_params), self.board.after)
         context = {"overview": overview, "failures": self.board.current_failures()}
         return HTMLResponse(render_page("rollouts.html", context), headers=SECURITY_HEADERS)
 
@@ -87,8 +87,10 @@ class Dashboard:
         page = RolloutPage(
             row, detail, self._series(row, detail), self.board.cli_options.get(row.pipeline, "")
         )
+        is_ordered = any(self.board.after.values())
         context = {
             "page": page,
+            "group": group_rows(self._rows(), self.board.after).get(row.place, ()) if is_ordered else (),
             "error": error,
             "failures": {row.pipeline: shared},
             "has_cluster": row.pipeline in self.board.unobserved,

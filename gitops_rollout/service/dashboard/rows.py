@@ -24,6 +24,7 @@ from gitops_rollout.report.check_rows import CheckRow
 from gitops_rollout.report.conditions import describe_awaited
 from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.report.pipeline_groups import Place
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason, Trait
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.room_wait import RoomWait
@@ -122,6 +123,9 @@ class Row:
     """Whether nothing serves, other than during a first load or that of an accepted downtime."""
     output: ContainerOutput | None = None
     """The last text of a failed container. The API lists it only for a single rollout."""
+    queued: tuple[str, ...] = ()
+    """The source's other revisions that wait for an earlier pipeline or for this rollout."""
+    counterparts: Annotated[SkipJsonSchema[tuple[Place, ...]], Field(exclude=True)] = ()
 
     @property
     def place(self) -> str:
@@ -207,6 +211,8 @@ def build_row(
         room=view.room,
         outage=view.outage,
         output=report.seen.container_output,
+        queued=view.queued,
+        counterparts=report.counterparts,
     )
 
 

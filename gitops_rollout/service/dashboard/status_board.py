@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from threading import Lock
 
 from gitops_rollout.api.failures import Component, Failure, with_start_times
+from gitops_rollout.api.pipeline_graph import After
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.report.failures import failures_of
@@ -55,6 +56,8 @@ class StatusBoard:
     """Pipeline with a cluster → `Row.place` → the row and report of a workload whose pods no pass reads."""
     outage_rows: dict[str, ObservedRows] = field(default_factory=dict)
     """Pipeline → the rows of `unobserved` workloads whose outage has begun or ended since their last pass."""
+    after: After = field(default_factory=dict)
+    """Pipeline → its setting `after`."""
 
     def knows(self, pipeline: str) -> bool:
         """Return whether a pass of the pipeline has been recorded."""
