@@ -156,8 +156,8 @@ class EarlierEnvironments:
         )
         planned = replace(planned, notes=(*planned.notes, *filter(None, warnings)), counterparts=matched)
         # Keep polling: events in other pipelines close a gate or clear a revision, but move none of our refs.
-        relies_on_counterpart = planned.gate_to_open and any(each.keys for each in found.values())
-        return replace(planned, look_again=inputs.now) if relies_on_counterpart or state.queued else planned
+        may_change = (planned.gate_to_open or state.queued) and self.read_status is not None
+        return replace(planned, look_again=inputs.now) if may_change else planned
 
     @cached_property
     def _graph(self) -> Mapping[str, Sequence[str]]:

@@ -219,6 +219,8 @@ class PassContext:
     """Whether the candidate could serve and stable could not, when the pass's observation was made."""
     unscaled_specs: tuple[Spec, ...] = ()
     """The old and the new spec, unless a commit has changed only their replicas."""
+    holds_newest: bool = False
+    """Whether the source has the third revision, which a queue or an earlier pipeline holds."""
 
 
 @dataclass(frozen=True, slots=True)

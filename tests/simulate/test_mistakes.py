@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.simulate.mistakes import Mistake
 from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG
@@ -43,6 +44,15 @@ def test_next_version_may_be_committed_at_any_moment(scenario, load_minutes, str
         assert sweep.violations(world) == {}, moment.tick
         assert running(world) == {stable}, moment.tick
         assert "0.10.2-third" in str(world.revision_specs[stable]), moment.tick
+
+
+@pytest.mark.parametrize("scenario", ["init", "observed"])
+def test_a_rollout_finishes_while_the_next_version_waits_for_staging(scenario):
+    for moment in sample(scenario, 20):
+        if revision := moment.snapshot.state.offered:
+            world = sweep.commit_held_version(moment, HoldKind.ENVIRONMENT)
+            assert sweep.violations(world) == {}, moment.tick
+            assert running(world) == {revision}, moment.tick
 
 
 def test_next_version_may_meet_a_merge_that_replaces_replicas_in_place():

@@ -185,6 +185,8 @@ class Actors:
             is_suspended=is_readable and world.source.edits.suspend,
             is_only_candidate_up=self.observer.observed.is_only_candidate_up,
             unscaled_specs=world.unscaled_specs,
+            holds_newest=world.source_state.name == THIRD
+            and outside.obstacle in (HoldKind.QUEUE, HoldKind.ENVIRONMENT),
         )
         has_pushes = service.begin_pass(world.source_state, world.now, command, observation, outside)
         world.pass_contexts.update(

@@ -243,6 +243,7 @@ class SimulatedService:
             judge_step=outside.judge_step,
             earlier_environments=outside.earlier_environments,
         )
+        inputs = outside.add_order(inputs)
         return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
 
     def _publish(self, rendered: RenderedPlan, plan_input: PlanInput) -> None:

@@ -5,7 +5,7 @@ A simulation has one workload and one pipeline, so the queue and an earlier envi
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
 
@@ -24,6 +24,11 @@ from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, JudgeStep, NextStep
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.revision.history import History
+from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.pipeline_order import Clearance, PipelineOrder
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 OBSTACLES = (HoldKind.QUEUE, HoldKind.ENVIRONMENT, HoldKind.SOURCE_UNREADABLE, HoldKind.DRY_RUN_REFUSED)
@@ -94,8 +99,22 @@ class OutsideSystems:
 
     @property
     def earlier_environments(self) -> EarlierEnvironments:
-        """Return the pipelines that must roll out first. One that cannot be read holds the rollout."""
+        """Return the pipelines that must roll out first. `add_order` gives their answers."""
         return EarlierEnvironments(("staging",) if self.obstacle is HoldKind.ENVIRONMENT else ())
+
+    def add_order(self, inputs: PlanInput) -> PlanInput:
+        """Let an earlier pipeline lag behind: it has passed every revision but the source's newest."""
+        if self.obstacle is not HoldKind.ENVIRONMENT:
+            return inputs
+        newest = inputs.desired.spec
+
+        def find_clearance(_state: State, history: History, revision: Revision) -> Clearance:
+            recorded = history.find_equal(inputs.kind, newest.text, [revision.id]) if newest else revision
+            is_held = history.get(revision.id) in (None, recorded)
+            return Clearance(Hold(HoldKind.ENVIRONMENT, "staging"), ("staging",)) if is_held else Clearance()
+
+        order = PipelineOrder(find_clearance, has_predecessors=True)
+        return replace(inputs, desired=replace(inputs.desired, order=order))
 
     @property
     def judge_step(self) -> JudgeStep | None:

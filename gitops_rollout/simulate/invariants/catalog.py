@@ -438,6 +438,12 @@ INVARIANTS = (
         excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
     ),
     Invariant(
+        "held-revision-displaces-nothing",
+        "a running rollout goes on while the newer revision waits for a slot or an earlier pipeline",
+        unattended_checks.held_revision_displaces_nothing,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
+    ),
+    Invariant(
         "mistakes-keep-the-policy",
         "a broken or stray file changes no step of the policy",
         unattended_checks.mistakes_keep_the_policy,

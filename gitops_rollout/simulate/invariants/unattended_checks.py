@@ -98,6 +98,22 @@ def lost_commits_void_approval(change: CommitChange) -> str:
     return f"step {state.published.step} is taken on an approval from before the rewind"
 
 
+def held_revision_displaces_nothing(change: CommitChange) -> str:
+    """Check that a new revision which may not start does not take the place of a running one."""
+    if change.states is None or not change.context.holds_newest:
+        return ""
+    old, new = change.states
+    if old.phase is not RolloutPhase.ROLLING_OUT or old.rejected or new.held or old.stable != new.stable:
+        return ""
+    successor = new.offered or (new.origin.revision if new.origin and not new.origin.head else None)
+    is_queued = any(entry.revision == successor for entry in old.queued)
+    is_recorded = any(name.endswith(f"-{successor}") for name in change.before.controller_revisions)
+    is_revert = is_recorded and not is_queued
+    if successor in (None, old.candidate) or is_revert or change.context.has_command:
+        return ""
+    return f"{old.candidate} gives way to {successor}, which may not start"
+
+
 def new_commit_is_no_emergency(change: CommitChange) -> str:
     """Check that a newer revision neither restarts a stopped stable, nor sends traffic to loading pods."""
     if change.states is None or change.cluster is None or not change.ledger.superseded:

@@ -1,5 +1,6 @@
 """Make an ordinary mistake at every moment of a rollout, each time in a copy of the world."""
 
+from dataclasses import replace
 from datetime import timedelta
 from functools import cache
 
@@ -50,6 +51,17 @@ def commit_next_version(moment, load_minutes=40):
     world.loading = ModelLoading(timedelta(minutes=load_minutes))
     world.source_state = world.source.state(THIRD)
     return finish(world)
+
+
+def commit_held_version(moment, obstacle):
+    """Commit the next version while an obstacle keeps it from starting, and leave the obstacle in place."""
+    world = fork(moment)
+    world.faults = replace(world.faults, obstacles=1e-9)
+    world.source_state = world.source.state(THIRD)
+    simulation = Simulation(world)
+    simulation.actors.observer._obstacle = obstacle
+    list(simulation._calm())
+    return world
 
 
 def restore_backup_after_abort(moment):

@@ -2,9 +2,10 @@
 
 from dataclasses import replace
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.rollout.phases import unattended
-from gitops_rollout.rollout.phases.source_spec import spec_changes
+from gitops_rollout.rollout.phases.source_spec import spec_changes, succession
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.simulate.actors import service
 from gitops_rollout.simulate.mistakes import Mistake
@@ -56,6 +57,14 @@ UNATTENDED_MUTATIONS = {
         SENTENCES["new-commit-is-no-emergency"],
         "init",
         script=lambda name: sweep.commit_next_version(sweep.with_traffic(name, 100)[0]),
+    ),
+    "a revision that may not start ends a running rollout": Mutation(
+        succession,
+        "_find_start_hold",
+        _returns(None),
+        SENTENCES["held-revision-displaces-nothing"],
+        "init",
+        script=lambda name: sweep.commit_held_version(sweep.with_traffic(name, 50)[0], HoldKind.QUEUE),
     ),
     "a deadline confirms the target of a rollback": Mutation(
         unattended,
