@@ -1,4 +1,4 @@
-"""Follow the guide to environments, with two overlays of the base of example 03."""
+"""Follow the guide to several clusters, with overlays of the base of example 03."""
 
 import pytest
 
@@ -21,18 +21,19 @@ def test_production_opens_its_gate_once_staging_is_stable(guide, team):
     guide.replace("https://git.example.com/team/rollouts", team.output)
     (guide.folder / "gitops-rollout.yaml").write_text(guide.block("pipelines"))
     base = example("03/base/embed.yaml")
+    region = example("03/production/kustomization.yaml")
     team.commit(
         {
             "base/embed.yaml": base,
             "base/kustomization.yaml": example("03/base/kustomization.yaml"),
             "staging/kustomization.yaml": "namespace: staging\nresources: [../base]\n",
-            "production/kustomization.yaml": example("03/production/kustomization.yaml"),
+            **{f"prod-{name}/kustomization.yaml": region for name in ("eu", "us", "asia")},
         }
     )
-    guide.shell("for name in staging production; do gitops-rollout once --pipeline $name; done")
+    guide.shell("gitops-rollout once")
     team.commit({"base/embed.yaml": base.replace("gpu: 1", "gpu: 2")})
 
     guide.run(until="gate approve")
     assert environments_with_gates(team) == {"staging"}
     guide.run()
-    assert environments_with_gates(team) == {"production"}
+    assert environments_with_gates(team) == {"prod-eu"}
