@@ -2,7 +2,7 @@
 
 It also works with Thanos, Mimir and VictoriaMetrics. Each request has a deadline, and a failed one is left to
 the next pass. Credentials are read anew for every request. A partial result is an error, so that missing data
-cannot pass a check.
+cannot pass a check. Every query gets the settings' `matchLabels` here, so that no caller can forget them.
 """
 
 import base64
@@ -19,6 +19,7 @@ from pydantic import BaseModel, Field
 from requests import Session
 
 from gitops_rollout.api.json_values import Json, sequence, text
+from gitops_rollout.api.metrics.scoping import scope_query
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.api.settings.settings import Secret as SecretSetting
 from gitops_rollout.errors import BadSettings, CredentialsRefused, MetricsUnavailable, NoAnswer
@@ -110,10 +111,11 @@ class PrometheusClient:
     def _query(self, endpoint: str, arguments: Mapping[str, str]) -> tuple[Series, ...]:
         """Send a query to an API endpoint and parse the result. Raises NoAnswer or MetricsUnavailable."""
         self._raise_if_paused()
+        query = self._scope(arguments["query"])
         # The server gets 90 % of our timeout, so that a slow query fails alone instead of making the server
         # count as unavailable. It is in milliseconds because Prometheus does not accept fractions such as
         # `4.5s`.
-        form = _encode_form({**arguments, "timeout": f"{int(900 * self._timeout_seconds)}ms"})
+        form = _encode_form({**arguments, "query": query, "timeout": f"{int(900 * self._timeout_seconds)}ms"})
         try:
             response = self._get_endpoint(endpoint).post(form, self._request_headers(), self._timeout_seconds)
             self._obey_retry_after(response)
@@ -147,6 +149,12 @@ class PrometheusClient:
             if "PromQL info:" not in text(warning):
                 raise NoAnswer(f"it gives a partial result: {self._sanitize(warning)}")
         return tuple(_to_series(parsed.data))
+
+    def _scope(self, query: str) -> str:
+        try:
+            return scope_query(query, self._settings.match_labels)
+        except ValueError as error:
+            raise NoAnswer(f"it was not asked, as metrics.matchLabels cannot be added: {error}") from None
 
     def _get_endpoint(self, name: str) -> PostEndpoint:
         if name not in self._endpoints:

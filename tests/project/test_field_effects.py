@@ -27,7 +27,7 @@ ALWAYS_USED = {
     "CredentialsPairModel": "source output",
     "GitHubAppModel": "id keyFile",
     "ClusterModel": "observe status",
-    "MetricsModel": "url headers",
+    "MetricsModel": "url headers matchLabels",
     "ForgeModel": "type url repository",
     "IdentityModel": "name mail",
     "LimitsModel": "fileBytes depth nodes documents",

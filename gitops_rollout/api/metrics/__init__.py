@@ -5,5 +5,5 @@ checks and each engine's counters for them; start there. `pod_selectors` builds 
 the pods of one revision. No I/O: the `analysis` package runs the queries.
 
 `router_counters` lists the request counters of routers and gateways. `comparison_queries` builds the queries
-that a reviewer runs when the service has no Prometheus.
+that a reviewer runs when the service has no Prometheus. `scoping` restricts any query to one cluster.
 """

@@ -7,4 +7,5 @@ branches and folders, and `source_forge` locates the source repository on the fo
 settings without effect. No I/O: secrets are only named here, and read where they are used.
 
 Three settings have their own modules: `chart_repositories`, `dynamo_version` and `relaxed_rules`.
+`shared_metrics` finds the pipelines that share a Prometheus.
 """

@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 
 from pydantic import AfterValidator, Field, model_validator
 
+from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, ROLE_LABEL
 from gitops_rollout.api.settings.credentials_schema import GitHubAppModel, optional_secret
 from gitops_rollout.api.settings.field_types import Duration, Line, LocalPath, Name, StrictModel, Text
 from gitops_rollout.api.settings.locations import check_url
@@ -232,6 +233,15 @@ def _check_headers(value: dict[str, str]) -> dict[str, str]:
     return value
 
 
+def _check_match_labels(value: dict[str, str]) -> dict[str, str]:
+    for name in value:
+        if not re.fullmatch(r"[a-zA-Z_][a-zA-Z0-9_]*", name):
+            raise ValueError(f"{name[:40]!r} is not a label name: use letters, digits and underscores")
+        if name in ("__name__", "namespace", "pod", REVISION_LABEL, ROLE_LABEL):
+            raise ValueError(f"the queries set {name} themselves; name a label that marks the cluster")
+    return value
+
+
 class MetricsModel(StrictModel):
     """A Prometheus-compatible server."""
 
@@ -260,7 +270,7 @@ class MetricsModel(StrictModel):
     headers: Annotated[dict[str, str], AfterValidator(_check_headers)] = Field(
         default={}, description="Extra headers without secrets, such as {X-Scope-OrgID: serving}."
     )
-    match_labels: dict[str, str] = Field(
+    match_labels: Annotated[dict[str, str], AfterValidator(_check_match_labels)] = Field(
         default={}, description="Labels that select this cluster's series, such as {cluster: prod-eu}."
     )
 
