@@ -122,6 +122,8 @@ class Finding:
     """Whether the probe found the candidate's answers unlike stable's, and nobody has approved that."""
     missing_metric: str = field(default="", kw_only=True)
     """The metric for lack of which a check has no data."""
+    match_labels: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
+    """The labels that were added to a metric check's queries."""
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""
@@ -363,6 +365,8 @@ class Observation:
     """Why the workload's objects are not applied."""
     service_sync: SyncState = SyncState.UNKNOWN
     """Why a Service lacks its published selector."""
+    pod_identifiers: Mapping[str, tuple[str, ...]] = field(default_factory=dict, kw_only=True)
+    """By pod name, the UID, node and addresses that prove a series to be this cluster's."""
 
     def request_replicas(self, revision: str) -> Thresholds:
         """Return a revision's `serving_replicas` without its planners."""
@@ -429,6 +433,7 @@ class Observation:
             route_fault=self.route_fault or other.route_fault,
             capacity_sync=max(self.capacity_sync, other.capacity_sync),
             service_sync=max(self.service_sync, other.service_sync),
+            pod_identifiers=self.pod_identifiers or other.pod_identifiers,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:
