@@ -12,7 +12,7 @@ from gitops_rollout.api.metrics.presets import ALWAYS_EXPORTED, REQUEST_COUNTERS
 def find_exported_engines(query: Query, matchers: str, now: datetime) -> list[Engine]:
     """Return the engines of which the pods have a metric, a Dynamo frontend first."""
     terms = (
-        f"label_replace({' or '.join(f'group({name}{{{matchers}}})' for name in _signs(engine))}, "
+        f"label_replace({' or '.join(f'group({name}{{{matchers}}})' for name in list_signs(engine))}, "
         f'"engine", "{engine}", "", "")'
         for engine in IN_FLIGHT_GAUGES
     )
@@ -22,7 +22,7 @@ def find_exported_engines(query: Query, matchers: str, now: datetime) -> list[En
     )
 
 
-def _signs(engine: Engine) -> Iterator[str]:
+def list_signs(engine: Engine) -> Iterator[str]:
     """Yield several names, because a scrape may keep only some. Google's Prometheus takes no pattern."""
     yield IN_FLIGHT_GAUGES[engine][0]
     yield from REQUEST_COUNTERS[engine][0].names

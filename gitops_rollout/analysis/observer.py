@@ -8,8 +8,8 @@ The policy's `proof` says who verifies a step: the service, by reading the clust
 who merges the gate (`Manual`).
 """
 
-from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 
@@ -31,11 +31,13 @@ from gitops_rollout.analysis.in_flight_query import (
 )
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW
 from gitops_rollout.analysis.router_in_flight import check_router_idle, router_in_flight_selector
+from gitops_rollout.analysis.series_origin import Doubt, OwnPods, find_doubt, keep_proven, read_targets
 from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
+from gitops_rollout.api.metrics.scoping import MatchLabels
 from gitops_rollout.api.policy.checks import Check, OnFailure, why_unmeasurable
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
@@ -72,9 +74,10 @@ class StepChecks:
     soak: Soak
     deadline: int | None
     """The seconds after which an undecided check times out; None if it never does."""
+    pods: OwnPods = field(default_factory=dict)
 
     def at(self, now: datetime) -> "StepChecks":
-        return StepChecks(replace(self.soak, now=int(now.timestamp())), self.deadline)
+        return replace(self, soak=replace(self.soak, now=int(now.timestamp())))
 
 
 @dataclass
@@ -94,6 +97,10 @@ class MetricsObserver:
     """The checks of this pass that a later one can run again, while Git and the cluster stay the same."""
     _results: dict[WorkloadKey, tuple[StepChecks, dict[Fact, Finding]]] = field(default_factory=dict)
     """The checks that have run in this pass. Planning a rollout for a new answer does not repeat them."""
+    match_labels: MatchLabels = ()
+    """The labels that `metrics` adds to every query."""
+    find_rival: Callable[[WorkloadKey], str] = lambda _key: ""
+    """Names a pipeline of another cluster that has the same workload and Prometheus, or returns ""."""
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
@@ -108,7 +115,8 @@ class MetricsObserver:
         if soak is None or (self.metrics is None and not cluster_proof):
             return inputs
         soak = _add_weight(_add_health(soak, inputs, state), inputs, state)
-        checks = StepChecks(soak, policy.timeouts.progress if cluster_proof else None)
+        pods = inputs.observation.pod_identifiers
+        checks = StepChecks(soak, policy.timeouts.progress if cluster_proof else None, pods)
         if not soak.interrupted:  # time alone ends an interruption
             self.repeatable[inputs.key] = checks
         measured, results = self._results.get(inputs.key, (None, {}))
@@ -118,13 +126,18 @@ class MetricsObserver:
 
     def run_checks(self, steps: Mapping[WorkloadKey, StepChecks]) -> dict[WorkloadKey, dict[Fact, Finding]]:
         """Return the results of each workload's checks."""
-        jobs = [(key, check, step) for key, step in steps.items() for check in step.soak.checks]
         results: dict[WorkloadKey, dict[Fact, Finding]] = {key: {} for key in steps}
         # A step's checks run in parallel, so that together they take at most one deadline.
         with ThreadPoolExecutor(max((len(step.soak.checks) for step in steps.values()), default=1)) as pool:
+            doubts = {key: pool.submit(self._find_step_doubt, key, step) for key, step in steps.items()}
+            jobs = [
+                (key, check, step, doubts[key]) for key, step in steps.items() for check in step.soak.checks
+            ]
             findings = pool.map(lambda job: self._check_result(*job), jobs)
-            for (key, check, _), finding in zip(jobs, findings, strict=True):
-                results[key][Fact(FactType.PASSED, check.name)] = finding
+            for (key, check, *_), finding in zip(jobs, findings, strict=True):
+                results[key][Fact(FactType.PASSED, check.name)] = replace(
+                    finding, match_labels=self.match_labels
+                )
         self._results |= {key: (step, results[key]) for key, step in steps.items()}
         return results
 
@@ -206,14 +219,22 @@ class MetricsObserver:
         lookback = max(drain, _MIN_LOOKBACK)
         since = max(settled, now - timedelta(seconds=lookback))
 
+        own_pods = inputs.observation.pod_identifiers
+        doubt = None
+
         def read(*queries: str) -> list[Series]:
             if self.metrics is None or self._outage or now <= since:
                 return []
-            return [series for query in queries if query for series in self.metrics.samples(query, now)]
+            result = [series for query in queries if query for series in self.metrics.samples(query, now)]
+            return keep_proven(result, own_pods) if doubt else result
 
         if self.metrics is not None and not self._outage and now > since:
             subject = prefer_labels(subject, self.metrics.at, now)
+            doubt = self.find_doubt(inputs.key, subject, own_pods, since, now)
         engine_gauges = _without_ended_pods(read(*in_flight_selectors(subject, since, now)), pods, now)
+        if doubt and not engine_gauges:
+            self._record_failure(f"its drain is not measured, because {doubt}", inputs.key)
+            return Finding(Answer.UNKNOWN, str(doubt)), None
         router_gauges = read(
             router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
         )
@@ -247,20 +268,37 @@ class MetricsObserver:
             ), count
         return (idle if stopped.answer is Answer.YES else stopped), count
 
-    def _check_result(self, key: WorkloadKey, check: Check, step: StepChecks) -> Finding:
-        soak, deadline = step.soak, step.deadline
+    def _find_step_doubt(self, key: WorkloadKey, step: StepChecks) -> Doubt | None:
+        if self.metrics is None or self._outage:
+            return None
+        soak = step.soak
+        began = datetime.fromtimestamp(soak.ready or soak.step_started, UTC)
+        now = datetime.fromtimestamp(soak.now, UTC)
+        subject = prefer_labels(soak.subject, self.metrics.at, now)
+        return self.find_doubt(key, subject, step.pods, began, now)
+
+    def find_doubt(
+        self, key: WorkloadKey, subject: QuerySubject, pods: OwnPods, since: datetime, now: datetime
+    ) -> Doubt | None:
+        """Return why a revision's series may be another cluster's. Raises MetricsUnavailable."""
+        targets = read_targets(subject, since, now, self.metrics.at) if self.metrics else ()
+        return find_doubt(targets, pods, now, lambda: self.find_rival(key))
+
+    def _check_result(
+        self, key: WorkloadKey, check: Check, step: StepChecks, step_doubt: Future[Doubt | None]
+    ) -> Finding:
+        soak = step.soak
         if self._outage or self.metrics is None:
             if reason := why_unmeasurable(check, soak.subject) or self._outage:
                 return Finding(Answer.UNKNOWN, reason)
             self._record_failure(_NO_PROMETHEUS_MESSAGE)
             return Finding(Answer.UNKNOWN, _NO_PROMETHEUS_MESSAGE)
         try:
-            now = datetime.fromtimestamp(soak.now, UTC)
-            soak = replace(soak, subject=prefer_labels(soak.subject, self.metrics.at, now))
-            finding = evaluate_check(check, soak, self.metrics.at)
-            if finding.answer is Answer.UNKNOWN and deadline and check.on_failure is OnFailure.ROLLBACK:
-                return replace(finding, has_timed_out=has_timed_out(check, soak, deadline, self.metrics.at))
-            return finding
+            doubt = None if why_unmeasurable(check, soak.subject) else step_doubt.result()
+            if doubt and doubt.affects(check, soak.subject):
+                self._record_failure(str(doubt), key)
+                return Finding(Answer.UNKNOWN, str(doubt))
+            return _measure_check(check, step, self.metrics)
         except NoAnswer as error:
             self._record_failure(f"check {check.name}: Prometheus: {error}", key)
             return Finding(Answer.UNKNOWN, f"Prometheus: {error}")
@@ -273,6 +311,15 @@ class MetricsObserver:
         problem = Problem(code="METRICS_UNAVAILABLE", message=message)
         namespace, workload = (key.namespace, key.name) if key is not None else ("", "")
         self.failures.add(Failure(Component.METRICS, problem, namespace, workload))
+
+
+def _measure_check(check: Check, step: StepChecks, metrics: Metrics) -> Finding:
+    now = datetime.fromtimestamp(step.soak.now, UTC)
+    soak = replace(step.soak, subject=prefer_labels(step.soak.subject, metrics.at, now))
+    finding = evaluate_check(check, soak, metrics.at)
+    if finding.answer is Answer.UNKNOWN and step.deadline and check.on_failure is OnFailure.ROLLBACK:
+        return replace(finding, has_timed_out=has_timed_out(check, soak, step.deadline, metrics.at))
+    return finding
 
 
 def _pods_that_must_report(inputs: PlanInput, published: PublishedState, subject: QuerySubject) -> int:

@@ -7,7 +7,7 @@ so that a command does not spend time loading libraries that it never uses.
 
 import hashlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -31,6 +31,7 @@ from gitops_rollout.git.repository import open_repository
 from gitops_rollout.git.signing import SigningRepository
 from gitops_rollout.git.verification import VerifyingRepository
 from gitops_rollout.net.pod_proxy import PodProxy
+from gitops_rollout.output.listing import read_output
 from gitops_rollout.ports import Cluster, Forge, Metrics, Repository, Routers, SourceRepository
 
 if TYPE_CHECKING:
@@ -208,6 +209,19 @@ def open_output_for_reading(settings: Settings, pipeline: Pipeline, head: str) -
     with closing(open_output(settings, pipeline, clone)) as output:
         output.fetch({f"refs/heads/{pipeline.output.branch}": head})
         yield output
+
+
+def read_published_workloads(
+    settings: Settings, pipeline: Pipeline, clone: Path
+) -> Collection[tuple[str, str]] | None:
+    """Return the namespace and name of each workload in a pipeline's output; None if it cannot be read."""
+    branch = f"refs/heads/{pipeline.output.branch}"
+    with suppress(RolloutError), closing(open_output(settings, pipeline, clone)) as output:
+        head = output.refs(branch).get(branch)
+        if head is not None:
+            output.fetch({branch: head})
+        return set(read_output(output, head, pipeline.output.root).workload_trees)
+    return None
 
 
 def connect_forge(settings: ForgeSettings, branch: str, timeout: int, *, forks: bool = False) -> Forge:

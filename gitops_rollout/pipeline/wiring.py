@@ -21,6 +21,7 @@ from gitops_rollout.api.settings.settings import (
     Pipeline,
     Settings,
 )
+from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.private_folder import private_folder
@@ -58,6 +59,7 @@ from gitops_rollout.pipeline.connections import (
     open_source,
     open_sync_objects,
     pipeline_cache_folder,
+    read_published_workloads,
     resolve_repository_url,
 )
 from gitops_rollout.pipeline.schemas import PipelineSchemas
@@ -215,7 +217,7 @@ class PipelineParts:
             committer=self.committer,
             commands=commands,
             pass_cache=cache,
-            metrics_observer=MetricsObserver(self.metrics),
+            metrics_observer=self.build_metrics_observer(reads_rivals=not is_urgent(commands)),
             earlier_environments=earlier_environments,
             cluster_observer=self.cluster_observer if self.pipeline.observes else None,
             report_store=report_store,
@@ -235,6 +237,27 @@ class PipelineParts:
             return None
         cache, may_send = self.reader.parser.cache, not is_urgent(commands)
         return ServerDryRun(self.cluster_observer, cache, self.settings_fingerprint, may_send)
+
+    # Metrics
+
+    def build_metrics_observer(self, *, reads_rivals: bool = True) -> MetricsObserver:
+        """Without `reads_rivals`, as in an abort, a rival pipeline is taken to have every workload."""
+        rivals = {rival.name: rival for rival in list_metric_rivals(self.settings, self.pipeline)}
+
+        @lru_cache
+        def list_workloads(name: str) -> Collection[tuple[str, str]] | None:
+            clone = self.pass_cache_file.with_name(f"output-of-{name}.git")
+            return read_published_workloads(self.settings, rivals[name], clone) if reads_rivals else None
+
+        def find_rival(key: WorkloadKey) -> str:
+            for name in rivals:
+                workloads = list_workloads(name)
+                if workloads is None or (key.namespace, key.name) in workloads:
+                    return name
+            return ""
+
+        labels = self.pipeline.metrics.match_labels if self.pipeline.metrics else ()
+        return MetricsObserver(self.metrics, match_labels=labels, find_rival=find_rival)
 
     # Cluster
 

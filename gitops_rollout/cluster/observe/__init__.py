@@ -11,6 +11,7 @@ their answers changed.
 - Replica counts: `autoscalers` observes those that an autoscaler sets, and `planned_counts` those of a Dynamo
   planner.
 - Failing pods: `pod_evidence` gathers their events, and `failed_pods` keeps them after their deletion.
+- Metrics: `pod_identifiers` tells the pods from their namesakes in other clusters.
 - A full cluster: `room` predicts where pods would be placed.
 - Other objects: `senders` lists those that send requests to a workload, and `attached_policies` those that
   attach to its route. `optional_reads` helps with lists that may be unreadable.

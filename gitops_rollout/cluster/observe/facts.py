@@ -29,6 +29,7 @@ from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
 from gitops_rollout.cluster.observe.fields.scaled_counts import with_live_counts
+from gitops_rollout.cluster.observe.pod_identifiers import identify_pods
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter, is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
@@ -219,6 +220,7 @@ class FactEvaluator:
             ),
             stable_recorded=self._stable_recorded.answer is Answer.YES,
             observed_pods=observed_pods,
+            pod_identifiers=identify_pods(self._all_pods),
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
             live_traffic=route_of(self.state).read_live_traffic(self),
             route_fault=self._find_route_fault(observed_pods or ()),
