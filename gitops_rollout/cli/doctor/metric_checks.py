@@ -6,11 +6,14 @@ rollouts, before the first step is published, and during a rollback.
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime
 
+from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
+from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.cli.doctor.fleet import Fleet
@@ -24,6 +27,7 @@ from gitops_rollout.output.published_state import read_published_state
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.pipeline.connections import commit_identity
 from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.ports import Metrics
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.metric_subjects import subject_of
@@ -40,11 +44,14 @@ def try_metric_checks(runner: PipelineRunner, fleet: Fleet, now: datetime) -> It
     """
     root, commit = runner.pipeline.output.root, fleet.report.output_commit
     own_commits = OwnCommits(runner.output, root, str(commit_identity(runner.settings)), commit)
+    observer = runner.build_metrics_observer()
     for workload in fleet.report.workloads:
         if workload.state is None or not (checks := _distinct_checks(workload.state.accepted.parsed_policy)):
             continue
         location = WorkloadLocation(runner.output, root, workload.key, runner.kinds[workload.key.kind])
         published = read_published_state(location, commit, None, own_commits)
+        if isinstance(published, PublishedState) and published.history.get(published.file.state.stable):
+            yield from _check_origin(runner, observer, location, published, now)
         for name, check in checks.items():
             if runner.metrics is None:
                 # Under `proof: Cluster` the service waits for the result; under `Manual` it only shows it.
@@ -70,6 +77,48 @@ def try_metric_checks(runner: PipelineRunner, fleet: Fleet, now: datetime) -> It
                 spec = published.history[subject.revision].text
                 finding = check_monitors(runner.cluster_observer, workload.key, spec)
             yield f"labels: {workload_ref(workload.key)}", finding
+
+
+def check_connection(metrics: Metrics, match_labels: MatchLabels) -> Finding:
+    """Check that Prometheus answers, and that `matchLabels` leaves some series."""
+    now = [datetime.now(UTC)]
+    if not metrics.at("vector(1)", now):
+        return Finding(Answer.NO, "it responds, but returns a wrong result for a constant query")
+    if not match_labels or metrics.at("count(up)", now):
+        return Finding(Answer.YES)
+    # A selector that names a label is not restricted by it.
+    unrestricted = ",".join(f'{label}=~".*"' for label, _ in match_labels)
+    return Finding(
+        Answer.NO if metrics.at(f"count(up{{{unrestricted}}})", now) else Answer.UNKNOWN,
+        f"metrics.matchLabels matches nothing: {scope_query('up', match_labels)} is empty. Correct it, or "
+        "remove it for a cluster's own Prometheus, whose external labels are not on its local series",
+    )
+
+
+def _check_origin(
+    runner: PipelineRunner,
+    observer: MetricsObserver,
+    location: WorkloadLocation,
+    published: PublishedState,
+    now: datetime,
+) -> Iterator[tuple[str, Finding]]:
+    """Yield a finding if a workload's series may be another cluster's."""
+    state = published.file.state
+    if runner.metrics is None or not any(
+        location.kind.under(state.strategy).counts(state.accepted.controls).values()
+    ):
+        return
+    cluster = runner.cluster_observer if runner.pipeline.observes else None
+    pods = cluster.observation(location, published, now).pod_identifiers if cluster else {}
+    with suppress(NoAnswer):  # the findings of its checks report that
+        subject = prefer_labels(_tried_subject(location, published), runner.metrics.at, now)
+        if doubt := observer.find_doubt(location.key, subject, pods, now, now):
+            checks = _distinct_checks(state.accepted.parsed_policy).values()
+            is_held = any(doubt.affects(check, subject) for check in checks)
+            yield (
+                f"series: {workload_ref(location.key)}",
+                Finding(Answer.NO if is_held else Answer.UNKNOWN, str(doubt)),
+            )
 
 
 def _distinct_checks(policy: Policy) -> dict[str, Check]:

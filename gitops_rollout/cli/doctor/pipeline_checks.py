@@ -19,7 +19,7 @@ from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warn
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
 from gitops_rollout.cli.doctor.gate_rehearsal import rehearse_gate
-from gitops_rollout.cli.doctor.metric_checks import try_metric_checks
+from gitops_rollout.cli.doctor.metric_checks import check_connection, try_metric_checks
 from gitops_rollout.cli.doctor.permissions import (
     check_permissions,
     check_room_permissions,
@@ -34,7 +34,6 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.ports import Metrics
 from gitops_rollout.probe.prober import read_key_file
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -147,8 +146,8 @@ def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, Connection
     if runner.pipeline.forge is not None:
         yield "forge", partial(_check_forge, runner, runner.pipeline.forge)
         yield "rights: forge", partial(check_forge_permissions, runner, runner.pipeline.forge)
-    if runner.metrics is not None:
-        yield "metrics", partial(_check_metrics, runner.metrics)
+    if runner.metrics is not None and runner.pipeline.metrics is not None:
+        yield "metrics", partial(check_connection, runner.metrics, runner.pipeline.metrics.match_labels)
     for key in runner.pipeline.cluster.probe_keys if runner.pipeline.cluster else ():
         yield f"probe key: {key.namespace}/{key.workload or '*'}", partial(_check_probe_key, key.file)
 
@@ -179,9 +178,3 @@ def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Findi
     if may_publish is None:
         return Finding(Answer.UNKNOWN, f"pull requests are readable; output branch: {_HIDDEN_RULE_MESSAGE}")
     return _YES if may_publish else Finding(Answer.NO, f"the output branch: {_PROTECTED_MESSAGE}")
-
-
-def _check_metrics(metrics: Metrics) -> Finding:
-    if metrics.at("vector(1)", [datetime.now(UTC)]):
-        return _YES
-    return Finding(Answer.NO, "it responds, but returns a wrong result for a constant query")
