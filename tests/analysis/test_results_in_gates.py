@@ -77,6 +77,16 @@ def test_an_open_gate_is_rewritten_once_when_a_check_turns_bad(world: World, tmp
     assert (texts[0], texts[2]) == (texts[1], texts[3])
 
 
+def test_the_gate_shows_the_queries_with_the_clusters_labels(world: World) -> None:
+    world.configure(metrics=MetricsSettings("http://127.0.0.1:1", match_labels=(("cluster", "eu"),)))
+    world.merge()
+    world.settle()
+    world.later(minutes=20)
+    world.settle()
+    message = gate_message(world)
+    assert message.count('namespace="serving"') == message.count('cluster="eu"') > 0
+
+
 def test_an_unreachable_prometheus_does_not_block_a_manual_gate(world: World) -> None:
     world.configure(metrics=MetricsSettings("http://127.0.0.1:1"))
     world.merge()

@@ -11,6 +11,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.comparison_queries import Side, comparison_queries
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_mean_source, find_metric_source
 from gitops_rollout.api.metrics.presets import LOST_TOLERANCE
+from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy import checks
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Step
@@ -127,9 +128,9 @@ def _result_lines(subject: QuerySubject, step: Step, observation: Observation) -
     for check, fact in facts.items():
         label = CHECK_RESULT_LABELS[observation.answer_to(fact)]
         yield f"- {label}: {check.name}: {observation.findings.get(fact, '')}"
-        yield _query_line(
-            check, subject, _soak_seconds(step) if check.preset else query_window_seconds(_soak_seconds(step))
-        )
+        window = _soak_seconds(step) if check.preset else query_window_seconds(_soak_seconds(step))
+        finding = observation.findings.get(fact)
+        yield _query_line(check, subject, window, finding.match_labels if finding else ())
 
 
 def _manual_query_lines(subject: QuerySubject, step: Step, state: State) -> Iterator[str]:
@@ -175,6 +176,7 @@ def _soak_seconds(step: Step) -> int:
     return step.soak or DEFAULT_SOAK_SECONDS
 
 
-def _query_line(check: Check, subject: QuerySubject, window_seconds: int) -> str:
-    why_unmeasurable = checks.why_unmeasurable(check, subject)
-    return f"  `{why_unmeasurable or checks.build_check_query(check, subject, window_seconds)}`"
+def _query_line(check: Check, subject: QuerySubject, window_seconds: int, labels: MatchLabels = ()) -> str:
+    if why_unmeasurable := checks.why_unmeasurable(check, subject):
+        return f"  `{why_unmeasurable}`"
+    return f"  `{scope_query(checks.build_check_query(check, subject, window_seconds), labels)}`"

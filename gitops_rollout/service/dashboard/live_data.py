@@ -12,6 +12,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from gitops_rollout.analysis.check_series import CheckRun, Plot, measure_check
+from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy.checks import build_check_query
 from gitops_rollout.api.settings.settings import MetricsSettings, Pipeline, Settings
 from gitops_rollout.api.text.masking import mask_text
@@ -106,7 +107,9 @@ class LiveData:
             return tuple(_without_plots(run, _NO_PROMETHEUS) for run in attempt.checks)
         load = partial(self._read_series, pipeline.metrics, attempt.checks)
         loaded = self._series.get((row.place, attempt.checks), load, self.wait)
-        return loaded or tuple(_without_plots(run, LOADING) for run in attempt.checks)
+        return loaded or tuple(
+            _without_plots(run, LOADING, pipeline.metrics.match_labels) for run in attempt.checks
+        )
 
     def _pipeline(self, name: str) -> Pipeline | None:
         return next((pipeline for pipeline in self.settings().pipelines if pipeline.name == name), None)
@@ -164,7 +167,7 @@ class LiveData:
                 error = f"Prometheus: {refusal}"
             except RolloutError as failure:
                 error = outage = f"Prometheus: {failure}"
-            series.append(replace(_without_plots(run, error), plots=plots))
+            series.append(replace(_without_plots(run, error, settings.match_labels), plots=plots))
         return tuple(series)
 
 
@@ -182,6 +185,6 @@ def _open_live_status(settings: Settings, pipeline: Pipeline, head: str) -> Iter
         yield LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)
 
 
-def _without_plots(run: CheckRun, error: str) -> CheckSeries:
-    query = build_check_query(run.check, run.subject, query_window_seconds(run.soak))
+def _without_plots(run: CheckRun, error: str, labels: MatchLabels = ()) -> CheckSeries:
+    query = scope_query(build_check_query(run.check, run.subject, query_window_seconds(run.soak)), labels)
     return CheckSeries(run.check.name, run.subject.revision, mask_text(query), error=error)
