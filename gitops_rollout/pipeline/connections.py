@@ -9,6 +9,7 @@ import hashlib
 import os
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,6 +23,7 @@ from gitops_rollout.api.settings.settings import (
 )
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.observer import SyncCluster
 from gitops_rollout.cluster.sync_tools.sync_requests import SyncObjects
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.forge.providers.credentials import remote_with_credentials
@@ -115,6 +117,8 @@ def open_routers(settings: ClusterSettings | None) -> Routers | None:
 
 MAX_CLUSTER_TIMEOUT = 10
 """The longest timeout for a cluster request, in seconds. A hanging cluster would delay a rollback."""
+SYNC_CLUSTER_CACHE = "sync-cluster"
+"""The folder for the sync cluster's API discovery, in a pipeline's cache folder."""
 
 
 @contextmanager
@@ -175,6 +179,14 @@ def open_cluster(settings: ClusterSettings | None, folder: Path, timeout: int) -
 
     cluster = KubernetesCluster(settings, folder, min(timeout, MAX_CLUSTER_TIMEOUT))
     return BatchedCluster(cluster, cluster.versions_only(), cluster.admission())
+
+
+def open_sync_cluster(pipeline: Pipeline, folder: Path) -> SyncCluster | None:
+    """Return the cluster of Flux or Argo CD, without connecting; None if they run beside the workloads."""
+    if (settings := pipeline.separate_sync_cluster) is None:
+        return None
+    connect = partial(open_cluster, settings, folder / SYNC_CLUSTER_CACHE, MAX_CLUSTER_TIMEOUT // 2)
+    return SyncCluster(connect, pipeline.output)
 
 
 def _open_pod_proxy(settings: ClusterSettings | None, namespace: str) -> PodProxy | None:

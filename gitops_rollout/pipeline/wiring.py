@@ -49,6 +49,7 @@ from gitops_rollout.kinds.registry import kinds_of
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.pipeline.connections import (
     MAX_CLUSTER_TIMEOUT,
+    SYNC_CLUSTER_CACHE,
     commit_identity,
     connect_forge,
     open_cluster,
@@ -57,6 +58,7 @@ from gitops_rollout.pipeline.connections import (
     open_output,
     open_routers,
     open_source,
+    open_sync_cluster,
     open_sync_objects,
     pipeline_cache_folder,
     read_published_workloads,
@@ -134,6 +136,7 @@ class PipelineParts:
                 connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
                 observer = stack.enter_context(closing(ClusterObserver(connect)))
                 observer.failed_pods = open_failed_pods(settings, pipeline)
+                observer.sync_cluster = open_sync_cluster(pipeline, folder)
                 versions = versions.detect(pipeline, observer) if plans and pipeline.observes else versions
                 pipeline = versions.with_detected_version(pipeline)
                 observer.check_version_mismatch = partial(versions.check_mismatch, pipeline)
@@ -142,8 +145,11 @@ class PipelineParts:
             metrics = stack.enter_context(open_metrics(pipeline.metrics, settings.timeout))
             sync_requests = None
             if pipeline.observes and not pipeline.apply:
-                connect_tools = partial(open_sync_objects, pipeline.cluster, folder / "cluster")
-                sync_requests = stack.enter_context(closing(SyncRequests(connect_tools, pipeline.output)))
+                central = pipeline.separate_sync_cluster
+                discovery = folder / (SYNC_CLUSTER_CACHE if central else "cluster")
+                connect_tools = partial(open_sync_objects, central or pipeline.cluster, discovery)
+                sync_requests = SyncRequests(connect_tools, pipeline.output, is_central=central is not None)
+                stack.callback(sync_requests.close)
             yield cls(
                 settings,
                 pipeline,

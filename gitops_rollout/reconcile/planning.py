@@ -114,6 +114,8 @@ def plan_new_workload(  # noqa: PLR0913
         pipeline = snapshot.desired_state.pipeline
         tools = snapshot.read_sync_tools()
         why = why_not_ours(pipeline, own, tools)
+        if tools.outage:
+            why = f"cannot check in `syncCluster` whether another output applies it: {tools.outage}"
         if not why and isinstance(planned, Plan):
             why = why_sync_would_prune(pipeline, snapshot.source, own, planned, tools)
         return Unrecovered.because(why) if why else planned

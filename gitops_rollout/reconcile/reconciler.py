@@ -21,7 +21,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
+from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.errors import (
     BranchProtected,
     CredentialsRefused,
@@ -379,7 +379,7 @@ class Reconciler:
             lint_cache=self.report_store.cache if self.report_store else None,
         )
         if observer := self.cluster_observer:
-            snapshot = replace(snapshot, read_sync_tools=cache(lambda: read_sync_tools(observer.cluster)))
+            snapshot = replace(snapshot, read_sync_tools=cache(lambda: find_sync_tools(observer)))
         if before is not None and before.source is source:
             snapshot = replace(snapshot, change_search=before.change_search)
         elif not source.repository_error:

@@ -108,7 +108,7 @@ class Snapshot:
     """
     plain_name_cache: PlainNameCache | None = None
     read_sync_tools: Callable[[], SyncTools] = lambda: SyncTools({})
-    """Returns the objects of Flux and Argo CD in the observed cluster, which are listed on first use."""
+    """Returns the objects of Flux and Argo CD, if a cluster is observed. They are listed on first use."""
     unknown_workloads: tuple[WorkloadKey, ...] = ()
     """The published workloads whose kind this build lacks."""
     change_search: ChangeSearch | None = None

@@ -14,7 +14,8 @@ from functools import partial
 
 from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.sync_tools.syncers import SyncTools, read_sync_tools
+from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
+from gitops_rollout.cluster.sync_tools.syncers import SyncTools
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.commit_message import CommitOrigin
 from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
@@ -132,7 +133,7 @@ class UrgentPass:
             unchanged_passthrough(output),
             DesiredState(source, with_recorded_mode(pipeline, output)),
             read_live_seq=observer.highest_change_number if observer and not last_head else None,
-            read_sync_tools=lambda: read_sync_tools(observer.cluster) if observer else SyncTools({}),
+            read_sync_tools=lambda: find_sync_tools(observer) if observer else SyncTools({}),
         )
 
     def _select_rollouts(self, snapshot: Snapshot, now: datetime) -> list[WorkloadKey]:

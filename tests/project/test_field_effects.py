@@ -100,7 +100,7 @@ FOR_THE_SERVICE = {
     "SettingsModel": "interval jitter listen webhooks replicas auth metricsListen",
     "NotifyModel": "name form url urlFile",
     "WebhooksModel": "secretFile secretEnv",
-    "PlaceModel": "inCluster context kubeconfig namespace",
+    "PlaceModel": "inCluster context kubeconfig",
     "AuthModel": "tokenFile tokenEnv",
 }
 """`run` always uses them. Other commands share its settings file, and evidently neither poll nor listen."""

@@ -155,6 +155,22 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
         "workloads, write defaultNamespace or allowedNamespaces",
     ),
     Rule(
+        ("syncCluster",),
+        lambda pipeline: pipeline.separate_sync_cluster is None,
+        "it needs a different `cluster`, in which the workloads run; add that, or remove it",
+    ),
+    Rule(
+        ("syncCluster",),
+        lambda pipeline: pipeline.apply,
+        "with apply: true, no sync tool applies the output; remove it once `adopt --take` has stopped the "
+        "old owners",
+    ),
+    Rule(
+        ("syncCluster.namespace",),
+        lambda _: True,
+        "the objects of Flux and Argo CD are read in all namespaces; remove it",
+    ),
+    Rule(
         ("metrics.caFile",),
         lambda pipeline: pipeline.metrics and _is_plain_http(pipeline.metrics.url),
         _NO_TLS,

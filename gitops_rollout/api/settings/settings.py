@@ -320,6 +320,15 @@ class Pipeline:
         return self.cluster is not None and self.cluster.observe
 
     @property
+    def separate_sync_cluster(self) -> ClusterSettings | None:
+        """Return `sync_cluster`, unless it only repeats `cluster` or there is none."""
+        return (
+            None
+            if self.cluster is None or self.cluster.is_same_place(self.sync_cluster)
+            else self.sync_cluster
+        )
+
+    @property
     def uses_cluster(self) -> bool:
         """Return whether a pass contacts the cluster, to observe it or to apply the output."""
         return self.observes or self.apply

@@ -7,7 +7,8 @@ anything. It also names the old owners, the objects of Flux and Argo CD that app
 identical objects ours.
 """
 
-from contextlib import closing, suppress
+import shlex
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
@@ -34,7 +35,7 @@ from gitops_rollout.cluster.apply.adoption import (
 )
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.apply.port import Applier
-from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
+from gitops_rollout.cluster.sync_tools.hand_over import EditableCluster, HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
@@ -45,7 +46,7 @@ from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline.connections import resolve_repository_url
+from gitops_rollout.pipeline.connections import SYNC_CLUSTER_CACHE, resolve_repository_url
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.json_output import problems_json
 from gitops_rollout.report.pass_report import Report, WorkloadReport
@@ -105,19 +106,24 @@ def adopt(
         open_pipeline(where.settings, where.pipeline) as runner,
         console.spinner("Comparing with the cluster"),
         closing(runner.connect_applier()) as cluster,
-        _open_editor(runner) as editor,
+        _open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
+        _open_sync_editor(runner) as sync_editor,
     ):
-        report = _untrack_and_preview(runner, editor) if take else runner.preview(datetime.now(UTC))
+        report = (
+            _untrack_and_preview(runner, editor, sync_editor) if take else runner.preview(datetime.now(UTC))
+        )
         if takes_fields and report.commits and (former_pipeline or _has_rollout(report)):
             raise Refused(
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
             )
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
         reviewer = _build_reviewer(runner, report.source_commit, accept, accepted)
-        hand_over = HandOver(editor, runner.pipeline.output, _published_objects(output), accepted, reviewer)
+        hand_over = HandOver(
+            editor, runner.pipeline.output, _published_objects(output), accepted, reviewer, sync_editor
+        )
         survey = hand_over.survey()
         _check_options(hand_over, survey, take=take)
-        variables = LiveVariables(editor, survey, runner.pipeline.output)
+        variables = LiveVariables(sync_editor or editor, survey, runner.pipeline.output)
         adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
         takes_fields = takes_fields and not is_held
@@ -141,7 +147,7 @@ def adopt(
         for problem in adoption.problems
     )
     if form is OutputFormat.JSON:
-        owners = [_owner_json(owner, survey, where.cli_options) for owner in survey.owners]
+        owners = [_owner_json(owner, survey, where) for owner in survey.owners]
         console.show_json(
             {
                 "workloads": [dict(row) for row in rows],
@@ -156,7 +162,7 @@ def adopt(
             problem for workload in report.workloads for problem in (*workload.problems, *workload.blocked)
         )
         console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
-        _show_owners(survey, where.cli_options)
+        _show_owners(survey, where)
         console.out.print(_conclude(would_change=would_change, is_held=is_held))
     is_incomplete = take and (
         survey.is_blocked or any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
@@ -170,7 +176,9 @@ def adopt(
     )
 
 
-def _untrack_and_preview(runner: PipelineRunner, editor: "KubernetesEditor") -> Report:
+def _untrack_and_preview(
+    runner: PipelineRunner, editor: EditableCluster, sync_editor: EditableCluster | None
+) -> Report:
     """Let Argo CD move the objects that have opted in or out, and preview the pass that follows."""
     preview = runner.preview(datetime.now(UTC))
     output = read_output(runner.output, preview.output_commit, runner.pipeline.output.root)
@@ -182,7 +190,8 @@ def _untrack_and_preview(runner: PipelineRunner, editor: "KubernetesEditor") -> 
             key = workload.key
             version = runner.kinds[key.kind].api_versions[0]
             movable[ObjectName(version.rpartition("/")[0], key.kind, key.namespace, key.name)] = version
-    moved = HandOver(editor, runner.pipeline.output, published)._untrack_moved(movable) if movable else []
+    hand_over = HandOver(editor, runner.pipeline.output, published, sync_cluster=sync_editor)
+    moved = hand_over._untrack_moved(movable) if movable else []
     for name in moved:
         console.show_message("note", f"Argo CD can now move {name} to its new Application")
     return runner.preview(datetime.now(UTC)) if moved else preview
@@ -239,12 +248,18 @@ def _check_options(hand_over: HandOver, survey: Survey, *, take: bool) -> None:
             console.show_warning(f"--accept {name} has no effect: there is no such hold")
 
 
-def _open_editor(runner: PipelineRunner) -> "closing[KubernetesEditor]":
+def _open_editor(
+    runner: PipelineRunner, settings: ClusterSettings, cache: str
+) -> "closing[KubernetesEditor]":
     # Imported lazily: the Kubernetes client is slow to load.
     from gitops_rollout.cluster.client.editor import KubernetesEditor  # noqa: PLC0415
 
-    settings, folder = runner.pipeline.cluster or ClusterSettings(), runner.pass_cache_file.parent / "cluster"
-    return closing(KubernetesEditor(settings, folder, runner.settings.timeout))
+    return closing(KubernetesEditor(settings, runner.pass_cache_file.parent / cache, runner.settings.timeout))
+
+
+def _open_sync_editor(runner: PipelineRunner) -> "AbstractContextManager[KubernetesEditor | None]":
+    central = runner.pipeline.separate_sync_cluster
+    return _open_editor(runner, central, SYNC_CLUSTER_CACHE) if central else nullcontext()
 
 
 def _published_objects(output: Output) -> dict[ObjectName, str]:
@@ -256,13 +271,15 @@ def _published_objects(output: Output) -> dict[ObjectName, str]:
     }
 
 
-def _next_step(owner: OldOwner, survey: Survey, cli_options: str) -> str:
-    return complete_text(
-        describe_next_step(owner, is_safe_to_remove=survey.is_safe_to_remove(owner)), cli_options
-    )
+def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline) -> str:
+    central = where.pipeline.separate_sync_cluster or ClusterSettings()
+    options = {"--kubeconfig": central.kubeconfig, "--context": central.context}
+    kubectl = shlex.join(["kubectl", *(f"{name}={value}" for name, value in options.items() if value)])
+    step = describe_next_step(owner, is_safe_to_remove=survey.is_safe_to_remove(owner), kubectl=kubectl)
+    return complete_text(step, where.cli_options)
 
 
-def _owner_json(owner: OldOwner, survey: Survey, cli_options: str) -> Object:
+def _owner_json(owner: OldOwner, survey: Survey, where: SelectedPipeline) -> Object:
     return {
         "kind": owner.name.kind,
         "namespace": owner.name.namespace,
@@ -271,18 +288,18 @@ def _owner_json(owner: OldOwner, survey: Survey, cli_options: str) -> Object:
         "safeToRemove": survey.is_safe_to_remove(owner),
         "objects": [*map(str, owner.objects)],
         "otherObjects": [*map(str, owner.others)],
-        "next": _next_step(owner, survey, cli_options),
+        "next": _next_step(owner, survey, where),
         "holds": [{"id": hold.id, "message": str(hold)} for hold in owner.holds],
     }
 
 
-def _show_owners(survey: Survey, cli_options: str) -> None:
+def _show_owners(survey: Survey, where: SelectedPipeline) -> None:
     for owner in survey.owners:
         others = (
             f"Its objects outside the output: {first_few(owner.others, _MAX_OTHERS)}." if owner.others else ""
         )
         details = filter(
-            None, [others, describe_carried(owner), *_next_step(owner, survey, cli_options).split("\n")]
+            None, [others, describe_carried(owner), *_next_step(owner, survey, where).split("\n")]
         )
         for line in (describe_owner(owner), *(f"  {detail}" for detail in details)):
             printable = "".join(letter if letter.isprintable() else "?" for letter in line)

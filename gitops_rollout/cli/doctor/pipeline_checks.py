@@ -13,6 +13,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache, partial
 
+from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import ForgeSettings
 from gitops_rollout.cli.doctor import cluster_checks
 from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warnings
@@ -30,9 +31,10 @@ from gitops_rollout.cli.doctor.program_checks import check_programs
 from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, check_schemas
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
-from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
+from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, SYNC_CLUSTER_CACHE, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.probe.prober import read_key_file
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -114,7 +116,7 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         yield "rights: room", check_room_permissions(resource_name_of, access.has_permission)
         if runner.pipeline.makes_dry_runs:
             yield "rights: dry run", check_dry_run_permissions(fleet, resource_name_of, access.has_permission)
-        yield from check_sync_requests(runner.cluster_observer, runner.pipeline, fleet, access.has_permission)
+        yield from _check_sync_access(runner, runner.cluster_observer, fleet, access.has_permission)
         yield from cluster_checks.check_crds(
             runner.cluster_observer, runner.pipeline, fleet, resource_name_of
         )
@@ -125,6 +127,28 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         runner.cluster_observer, runner.kinds.values(), configured, fleet
     )
     yield from cluster_checks.check_gateways(runner.cluster_observer, fleet, runner.pipeline.kthena)
+
+
+def _check_sync_access(
+    runner: PipelineRunner,
+    observer: ClusterObserver,
+    fleet: Fleet,
+    has_permission: Callable[[Permission], bool],
+) -> Iterator[tuple[str, Finding]]:
+    """Yield the findings about access to Flux or Argo CD. `has_permission` asks the workloads' cluster."""
+    from gitops_rollout.cluster.client.permissions import KubernetesAccess  # noqa: PLC0415
+
+    if (central := runner.pipeline.separate_sync_cluster) is None:
+        yield from check_sync_requests(observer, runner.pipeline, fleet, has_permission)
+        return
+    folder = runner.pass_cache_file.parent / SYNC_CLUSTER_CACHE
+    try:
+        with closing(KubernetesAccess(central, folder, MAX_CLUSTER_TIMEOUT)) as access:
+            version, _ = access.version()
+            yield "sync cluster", Finding(Answer.YES, f"Kubernetes {sanitize_cluster_text(version)}")
+            yield from check_sync_requests(observer, runner.pipeline, fleet, access.has_permission)
+    except RolloutError as error:
+        yield "sync cluster", _error_finding(error)
 
 
 def _error_finding(error: RolloutError) -> Finding:

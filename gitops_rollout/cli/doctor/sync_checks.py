@@ -1,6 +1,7 @@
 """Check that Flux or Argo CD syncs each folder of the output, and that no old owner is in the way."""
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, nullcontext
 
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.rbac import Permission
@@ -12,15 +13,16 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.messages import describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_old_owners
+from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.sync_requests import find_request_targets, permission_for
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
     OutputSyncers,
     SyncTools,
     conditions_of,
-    read_sync_tools,
 )
 from gitops_rollout.output.object_names import name_of
+from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.passthrough.post_build import may_substitute
 from gitops_rollout.revision.workload_objects import is_published_workload
@@ -34,9 +36,12 @@ def check_sync_tools(
     """A missing sync object only warns: something that this cluster does not show may apply the output."""
     if not fleet.folders:
         return
-    tools = read_sync_tools(observer.cluster)
+    tools = find_sync_tools(observer)
+    if observer.sync_cluster and tools.outage:
+        return  # the check of that cluster reports it
     if not pipeline.apply:
         yield "sync", _check_folders(tools, pipeline.output, fleet.folders)
+        yield from _check_destinations(tools, pipeline.output, fleet.folders)
     lives = {}
     for manifest in fleet.objects:
         # The service may read workloads, but not every kind that it publishes.
@@ -48,7 +53,9 @@ def check_sync_tools(
     rendered = reviewer.list_rendered(tools) if reviewer else set()
     owners = tuple(find_old_owners(tools, pipeline.output, lives, rendered=rendered))
     if reviewer is not None:
-        owners = reviewer.add_holds(observer.cluster, tools, owners)
+        central = observer.sync_cluster
+        with closing(central.connect()) if central else nullcontext(observer.cluster) as cluster:
+            owners = reviewer.add_holds(cluster, tools, owners)
     for hold in dict.fromkeys(hold for owner in owners for hold in owner.holds):
         yield (
             f"hand-over: {sanitize_cluster_text(hold.id)}",
@@ -65,7 +72,7 @@ def check_sync_requests(
     """Check the optional permission to ask Flux or Argo CD for a sync, if one of them applies the output."""
     if pipeline.apply or not pipeline.observes or not fleet.folders:
         return
-    targets = find_request_targets(read_sync_tools(observer.cluster), pipeline.output, fleet.folders)
+    targets = find_request_targets(find_sync_tools(observer), pipeline.output, fleet.folders)
     needed = {permission_for(target): target for target in targets}
     missing = [permission for permission in sorted(needed) if not has_permission(permission)]
     if missing:
@@ -78,6 +85,26 @@ def check_sync_requests(
         yield "rights: request sync", Finding(Answer.UNKNOWN, message)
     elif needed:
         yield "rights: request sync", Finding(Answer.YES, "each commit is synced at once")
+
+
+def _check_destinations(
+    tools: SyncTools, output: OutputSettings, folders: Iterable[str]
+) -> Iterator[tuple[str, Finding]]:
+    syncers = OutputSyncers(tools, output.root, output.branch)
+    misdirected = {
+        syncer.name.name
+        for folder in (folders if tools.central_for else ())
+        for syncer in syncers.of_folder(folder)
+        if syncer.objects
+        and not syncer.destination
+        and FLUX_FOLDER not in syncer.paths_below(output.root, output.branch)
+    }
+    if misdirected:
+        message = (
+            f"{sanitize_cluster_text(first_few(sorted(misdirected)))} deploys to `syncCluster` itself. "
+            "Give it the `destination` or `kubeConfig` of the workloads' cluster"
+        )
+        yield "sync: destination", Finding(Answer.UNKNOWN, message)
 
 
 def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[str, Finding]]:
@@ -126,10 +153,12 @@ def _check_folders(tools: SyncTools, output: OutputSettings, folders: tuple[str,
         why = next(iter(tools.unreadable.values()))
         return Finding(Answer.UNKNOWN, f"cannot tell what syncs {first_few(unsynced)}: {why}")
     if unsynced:
+        place = "`syncCluster`" if tools.central_for else "this cluster"
+        hint = "" if tools.central_for else ". If they run in another cluster, name it as `syncCluster`"
         return Finding(
             Answer.UNKNOWN,
-            f"nothing in this cluster syncs {first_few(unsynced)} of the branch {output.branch}: "
-            "set up Flux or Argo CD, or write `apply: true`",
+            f"nothing in {place} syncs {first_few(unsynced)} of the branch {output.branch}: "
+            f"set up Flux or Argo CD, or write `apply: true`{hint}",
         )
     if errors := list(dict.fromkeys(filter(None, map(syncers.error_of, folders)))):
         lives = (syncer.live for folder in folders for syncer in syncers.of_folder(folder))

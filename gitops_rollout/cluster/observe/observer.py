@@ -19,6 +19,7 @@ from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
@@ -81,6 +82,14 @@ _SHARED_KINDS = ("CustomResourceDefinition", "Gateway", "GatewayClass")
 """The kinds whose objects many workloads depend on. Each object is read once per pass."""
 
 
+@dataclass(frozen=True, slots=True)
+class SyncCluster:
+    """Another cluster, from which Flux or Argo CD deploys an output to the observed one."""
+
+    connect: Callable[[], Cluster]
+    output: OutputSettings
+
+
 @dataclass
 class ClusterObserver:
     """Reads a cluster during one pass, connecting on first use.
@@ -108,6 +117,7 @@ class ClusterObserver:
     """Each list with its version."""
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
     failed_pods: FailedPodStore | None = None
+    sync_cluster: SyncCluster | None = None
 
     @contextmanager
     def recording(self, log: ReadLog) -> Iterator[None]:

@@ -8,7 +8,8 @@ from functools import cached_property
 
 from gitops_rollout.cluster.observe.observer import ClusterObserver, workload_objects
 from gitops_rollout.cluster.observe.sync_status import SyncStatus, sync_status_of, worst_sync_status
-from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers, read_sync_tools
+from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
+from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.own_commits import OwnCommits
@@ -106,7 +107,7 @@ class LiveStatus:
     @cached_property
     def _syncers(self) -> OutputSyncers:
         """Read at most once, and only if something is not synced."""
-        return OutputSyncers(read_sync_tools(self.observer.cluster), self.root)
+        return OutputSyncers(find_sync_tools(self.observer), self.root)
 
 
 def _awaits_sync(status: SyncStatus) -> bool:

@@ -26,7 +26,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     parse_resource,
     read_sync_tools,
 )
-from gitops_rollout.errors import NotServed, Refused
+from gitops_rollout.errors import ClusterUnavailable, NotServed, Refused
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.ports import Cluster
 
@@ -77,19 +77,28 @@ class HandOver:
     accepted: frozenset[str] = frozenset()
     """The owners that `--from` names."""
     reviewer: OwnerReviewer | None = None
+    sync_cluster: EditableCluster | None = None
+    """The cluster of Flux or Argo CD, if that is not `cluster`."""
 
-    def survey(self) -> Survey:
+    def survey(self, destinations: frozenset[str] = frozenset()) -> Survey:
         """Read the objects and their owners, and change nothing."""
         lives = {name: self._read(name, version) for name, version in self.objects.items()}
-        tools = read_sync_tools(self.cluster)
+        tools = replace(self._read_tools(), destinations=destinations)
         for owner in find_old_owners(tools, self.output, lives):
             if owner.name.kind == HELM_RELEASE and owner.syncer is not None and owner.syncer.objects is None:
                 objects = read_release_objects(self.cluster, owner.syncer.live, lives.keys())
                 tools.syncers[owner.name] = replace(owner.syncer, objects=objects)
         rendered = self.reviewer.list_rendered(tools) if self.reviewer else set()
-        owners = tuple(find_old_owners(tools, self.output, lives, self.accepted, rendered))
+        # The workloads' cluster may have a sync tool of its own too.
+        local = (
+            find_old_owners(read_sync_tools(self.cluster), self.output, lives) if self.sync_cluster else []
+        )
+        elsewhere = [owner.name for owner in local if owner.state is OwnerState.ACTIVE]
+        owners = tuple(
+            find_old_owners(tools, self.output, lives, self.accepted, rendered, elsewhere=elsewhere)
+        )
         if self.reviewer is not None:
-            owners = self.reviewer.add_holds(self.cluster, tools, owners)
+            owners = self.reviewer.add_holds(self.sync_cluster or self.cluster, tools, owners)
         others = {
             owner.name: tuple(self._read_others(owner.syncer.live))
             for owner in owners
@@ -102,6 +111,10 @@ class HandOver:
     def run(self, survey: Survey) -> Survey:
         """Hand over, and return the result. It ends at once if an owner has an obstacle."""
         has_changed, waited = False, 0
+        # Once their marks are gone, only the destination tells a central tool's owners from other clusters'.
+        destinations = frozenset(
+            owner.syncer.destination for owner in survey.owners if owner.syncer and owner.marked
+        )
         for _ in range(_MAX_ROUNDS):
             if survey.is_blocked:
                 return survey
@@ -111,10 +124,10 @@ class HandOver:
                 self._finish(survey, has_changed=has_changed)
                 return survey
             for live, edit in pending:
-                self._edit(live, edit)
+                self._edit(live, edit, survey.tools)
             has_changed, waited = has_changed or bool(pending), 0 if pending else waited + 1
             time.sleep(_ROUND_SECONDS)  # lets a controller see the change, or undo it
-            survey = self.survey()
+            survey = self.survey(destinations)
         names = ", ".join(str(owner.name) for owner in survey.owners) or "Helm"
         raise Refused(
             f"something keeps undoing the hand-over from {names}. Do not remove it yet: stop it in Git first"
@@ -126,7 +139,7 @@ class HandOver:
         Argo CD refuses an object with another Application's mark. Pass no object that is to be pruned.
         """
         untracked = []
-        for owner, syncer in read_sync_tools(self.cluster).syncers.items():
+        for owner, syncer in self._read_tools().syncers.items():
             is_ours = syncer.reads_output(self.output.root, self.output.branch, self.objects)
             if owner.kind != APPLICATION or not is_ours:
                 continue
@@ -143,14 +156,22 @@ class HandOver:
             if syncer.reads_output(self.output.root, self.output.branch, self.objects) and (
                 has_changed or name.kind == APPLICATION
             ):
-                self._edit(syncer.live, partial(edits.request_sync, now))
+                self._edit(syncer.live, partial(edits.request_sync, now), survey.tools)
         for name, live in survey.tools.objects.items():
             if name.kind == PROJECT and APPLICATION not in survey.tools.unreadable:
-                self._edit(live, partial(edits.drop_unused_windows, survey.tools))
+                self._edit(live, partial(edits.drop_unused_windows, survey.tools), survey.tools)
 
-    def _read(self, name: ObjectName, version: str) -> Object:
+    def _read_tools(self) -> SyncTools:
+        if self.sync_cluster is None:
+            return read_sync_tools(self.cluster)
+        tools = read_sync_tools(self.sync_cluster, self.output)
+        if tools.outage:
+            raise ClusterUnavailable(f"syncCluster: {tools.outage}")
+        return tools
+
+    def _read(self, name: ObjectName, version: str, cluster: Cluster | None = None) -> Object:
         try:
-            return self.cluster.live(version, name.kind, name.namespace, name.name) or {}
+            return (cluster or self.cluster).live(version, name.kind, name.namespace, name.name) or {}
         except NotServed:
             return {}
 
@@ -159,12 +180,15 @@ class HandOver:
             if name not in self.objects:
                 yield self._read(name, version)
 
-    def _edit(self, live: Object, edit: edits.Edit) -> None:
+    def _edit(self, live: Object, edit: edits.Edit, tools: SyncTools | None = None) -> None:
+        """Patch an object in the cluster that it was read from."""
         name, version = name_of(live, ""), str(live["apiVersion"])
+        is_tool_object = tools is not None and tools.objects.get(name) is live
+        cluster = self.sync_cluster if self.sync_cluster and is_tool_object else self.cluster
         for _ in range(_MAX_ATTEMPTS):
-            if not live or not (change := edit(live)) or self.cluster.patch(live, change, MANAGER):
+            if not live or not (change := edit(live)) or cluster.patch(live, change, MANAGER):
                 return
-            live = self._read(name, version)
+            live = self._read(name, version, cluster)
         raise Refused(f"{name} keeps changing, so the hand-over is not complete: run the command again")
 
 

@@ -30,8 +30,8 @@ _STATES = {
 }
 _OBSTACLES = {
     Obstacle.NOT_VISIBLE: (
-        "It is not in this cluster, or you may not list its kind. Stop it where it runs, without deleting "
-        "its objects. Then run: {take_from}"
+        "It is not in this cluster, or you may not list its kind. Name its cluster as `syncCluster`, or stop "
+        "it where it runs, without deleting its objects. Then run: {take_from}"
     ),
     Obstacle.BUSY: (
         "Helm is installing or upgrading it, and could still roll it back or uninstall it after a "
@@ -68,7 +68,8 @@ def describe_carried(owner: OldOwner) -> str:
     return f"The output's sync objects need its {fields}, which `init --deploy` copies." if fields else ""
 
 
-def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool) -> str:
+def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str = "kubectl") -> str:
+    """`kubectl` is the command that reaches the owner's cluster."""
     # Holds come first: the steps that keep a shared owner already end the effect of its fields.
     if owner.holds:
         ids = ",".join(dict.fromkeys(hold.id for hold in owner.holds))
@@ -89,7 +90,7 @@ def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool) -> str:
         return f"To remove the mark, run: {_TAKE}"
     if not is_safe_to_remove:
         return f"Do not remove it yet: that could delete its objects. First run: {_TAKE}"
-    return f"It is safe to remove, and its objects stay. {_describe_removal(owner)}"
+    return f"It is safe to remove, and its objects stay. {_describe_removal(owner, kubectl)}"
 
 
 def _describe_keeping(owner: OldOwner) -> str:
@@ -105,10 +106,10 @@ def _describe_keeping(owner: OldOwner) -> str:
     )
 
 
-def _describe_removal(owner: OldOwner) -> str:
+def _describe_removal(owner: OldOwner, kubectl: str) -> str:
     name, parent, live = owner.name, owner.parent, owner.syncer.live if owner.syncer is not None else {}
     if parent is None:
-        step = f"Run: kubectl delete {name.kind.lower()}.{name.group} {name.name} -n {name.namespace}"
+        step = f"Run: {kubectl} delete {name.kind.lower()}.{name.group} {name.name} -n {name.namespace}"
     elif owner.is_rendered:
         step = (
             f"Keep its file, which the pipeline renders. It can stay stopped, but in a rebuilt "

@@ -88,18 +88,20 @@ class OldOwner:
         return f"{self.name.kind}/{self.name.name}"
 
 
-def find_old_owners(
+def find_old_owners(  # noqa: PLR0913
     tools: SyncTools,
     output: OutputSettings,
     lives: Mapping[ObjectName, Object],
     accepted: frozenset[str] = frozenset(),
     rendered: Collection[ObjectName] = (),
+    *,
+    elsewhere: Collection[ObjectName] = (),
 ) -> list[OldOwner]:
     """Return the old owners of `lives`, the output's objects. One that is missing or was not read is empty.
 
     `accepted` are the ids of owners to take from although they have other objects, or cannot be seen.
     `rendered` are the HelmReleases and Applications that the pipeline renders. A Kustomization that applies
-    nothing else is an old owner too.
+    nothing else is an old owner too. `elsewhere` are active owners in another cluster than `tools`.
     """
     marked: dict[ObjectName, list[ObjectName]] = {}
     for name, live in lives.items():
@@ -108,7 +110,8 @@ def find_old_owners(
     listing = {
         name
         for name, syncer in tools.syncers.items()
-        if syncer.is_local and not lives.keys().isdisjoint(syncer.objects or ())
+        if (syncer.is_local or (tools.central_for and _tracks_by_label(syncer, lives)))
+        and not lives.keys().isdisjoint(syncer.objects or ())
     }
     listing |= {
         name
@@ -118,7 +121,13 @@ def find_old_owners(
     owners = []
     for name in sorted(marked.keys() | listing):
         syncer, its_marked = tools.syncers.get(name), tuple(marked.get(name, ()))
-        if syncer is None:
+        # A syncer that applies to the tools' own cluster has not marked objects in another.
+        is_namesake = (
+            tools.central_for and syncer and its_marked and not (syncer.destination or syncer.is_local)
+        )
+        if is_namesake or any(other.kind == name.kind and other.name == name.name for other in elsewhere):
+            owner = OldOwner(name, OwnerState.UNKNOWN, its_marked, its_marked)
+        elif syncer is None:
             is_visible = name.kind not in tools.not_served and name.kind not in tools.unreadable
             owner = OldOwner(
                 name, OwnerState.GONE if is_visible else OwnerState.UNKNOWN, its_marked, its_marked
@@ -131,6 +140,14 @@ def find_old_owners(
         obstacles = _find_obstacles(owner, tools, lives, is_accepted=owner.id in accepted)
         owners.append(replace(owner, obstacle=next(obstacles, None)))
     return owners
+
+
+def _tracks_by_label(syncer: Syncer, lives: Mapping[ObjectName, Object]) -> bool:
+    return syncer.name.kind == APPLICATION and any(
+        at(lives.get(name), "metadata", "labels", label) == syncer.name.name
+        for name in syncer.objects or ()
+        for label in ("app.kubernetes.io/instance", "argocd.argoproj.io/instance")
+    )
 
 
 def _applies_only(syncer: Syncer, names: Collection[ObjectName]) -> bool:
@@ -213,6 +230,8 @@ def _find_parent(name: ObjectName, tools: SyncTools) -> ObjectName | None:
         if at(reference, "kind") == APPLICATION_SET:
             return tool_object(APPLICATION_SET, name.namespace, text(at(reference, "name")))
     for syncer in tools.syncers.values():
+        if tools.central_for and syncer.destination:
+            continue
         if is_marked_by(live, syncer.name) if syncer.objects is None else name in syncer.objects:
             return syncer.name
     return None
@@ -301,7 +320,8 @@ def _find_application_obstacles(
     instances = (
         at(lives.get(name), "metadata", "labels", "app.kubernetes.io/instance") for name in owner.objects
     )
-    if not owner.marked and owner.name.name in instances:
+    is_labelled = tools.central_for and owner.syncer and _tracks_by_label(owner.syncer, lives)
+    if not owner.marked and (owner.name.name in instances or is_labelled):
         yield Obstacle.LABEL_TRACKING
 
 

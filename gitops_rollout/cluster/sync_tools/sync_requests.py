@@ -74,6 +74,8 @@ class SyncRequests:
     connect: Callable[[], SyncObjects]
     output: OutputSettings
     _threads: list[Thread] = field(default_factory=list)
+    is_central: bool = False
+    """Whether the tools run in another cluster than the workloads."""
 
     def request(self, folders: Collection[str]) -> None:
         if folders:
@@ -94,7 +96,8 @@ class SyncRequests:
                     cluster.list_all(API_VERSIONS[kind], resource) for kind, resource in RESOURCES.items()
                 )
                 objects = {name_of(live, ""): live for listed in lists for live in listed}
-                for target in find_request_targets(SyncTools(objects), self.output, folders):
+                tools = SyncTools(objects, central_for=self.output if self.is_central else None)
+                for target in find_request_targets(tools, self.output, folders):
                     if (permission := permission_for(target)) not in allowed:
                         allowed[permission] = cluster.has_permission(permission)
                     if allowed[permission] and time.monotonic() < deadline:

@@ -2,13 +2,15 @@
 
 import posixpath
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.settings.locations import repository_id
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
-from gitops_rollout.errors import ClusterUnavailable, NotServed
+from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
@@ -50,11 +52,15 @@ class Syncer:
     objects: Mapping[ObjectName, str] | None = None
     """The objects that it applies, with their API versions; None if it does not list them."""
     is_local: bool = True
-    """Whether it certainly applies to the cluster that it lives in."""
+    """Whether it certainly applies to the workloads' cluster."""
     error: str = ""
     """Why it does not sync, in the tool's own words, and the name of the object that reports it."""
     repository: ObjectName | None = None
     """The GitRepository that a Kustomization reads, if that exists."""
+    urls: tuple[str, ...] = ()
+    """The repositories that it reads, where they are known."""
+    destination: str = ""
+    """The tool's name for the cluster that it applies to; empty for the one that it lives in."""
 
     @property
     def state(self) -> SyncState:
@@ -88,6 +94,16 @@ class SyncTools:
     """The kinds that the cluster does not have."""
     unreadable: Mapping[str, str] = field(default_factory=dict)
     """Why a kind could not be listed."""
+    outage: str = ""
+    """Why `syncCluster` did not answer. All kinds are then `unreadable`."""
+    central_for: OutputSettings | None = None
+    """The pipeline's output, if the tools run in another cluster than its workloads."""
+    destinations: frozenset[str] = frozenset()
+    """Those that are known to be the workloads' cluster, besides that of the output's syncers."""
+
+    @classmethod
+    def unreachable(cls, why: str) -> "SyncTools":
+        return cls({}, unreadable=dict.fromkeys(API_VERSIONS, why), outage=why)
 
     @cached_property
     def syncers(self) -> dict[ObjectName, Syncer]:
@@ -97,11 +113,14 @@ class SyncTools:
             APPLICATION: _read_application,
             APPLICATION_SET: _read_application_set,
         }
-        return {
+        syncers = {
             name: readers[name.kind](name, live)
             for name, live in self.objects.items()
             if name.kind in readers
         }
+        if self.central_for is None:
+            return syncers
+        return _narrow_to_pipeline(syncers, self.central_for, self.destinations)
 
     def _read_flux(self, name: ObjectName, live: Object) -> Syncer:
         spec = mapping(live.get("spec"))
@@ -112,6 +131,9 @@ class SyncTools:
         repository = self.objects.get(source_name, {}) if source.get("kind") == GIT_REPOSITORY else {}
         folder = text(at(repository, "spec", "ref", "branch")), _normalize_path(spec.get("path"))
         inventory = at(live, "status", "inventory")
+        kubeconfig = at(spec, "kubeConfig", "secretRef", "name") or at(
+            spec, "kubeConfig", "configMapRef", "name"
+        )
         return Syncer(
             name,
             live,
@@ -122,10 +144,45 @@ class SyncTools:
             is_local="kubeConfig" not in spec,
             error=_flux_error(source_name, repository) or _flux_error(name, live),
             repository=source_name if repository else None,
+            urls=(text(at(repository, "spec", "url")),),
+            destination=f"{name.namespace}/{kubeconfig}" if "kubeConfig" in spec else "",
         )
 
 
-def read_sync_tools(cluster: Cluster) -> SyncTools:
+def _narrow_to_pipeline(
+    syncers: Mapping[ObjectName, Syncer], output: OutputSettings, destinations: frozenset[str]
+) -> dict[ObjectName, Syncer]:
+    """Tell one pipeline's syncers from those of other clusters, which list objects of the same names.
+
+    The output's syncers show which destination is the workloads' cluster. Other syncers lose their folders.
+    """
+    own = {
+        name: syncer
+        for name, syncer in syncers.items()
+        if syncer.paths_below(output.root, output.branch) and _may_read(syncer, output.url)
+    }
+    destinations |= {
+        syncer.destination
+        for name, syncer in own.items()
+        if name.kind != APPLICATION_SET and FLUX_FOLDER not in syncer.paths_below(output.root, output.branch)
+    }
+    return {
+        name: replace(
+            syncer, is_local=syncer.destination in destinations, folders=syncer.folders if name in own else ()
+        )
+        for name, syncer in syncers.items()
+    }
+
+
+def _may_read(syncer: Syncer, url: str) -> bool:
+    """Compare only the ends of the paths: the tool may reach the same repository at another address."""
+    ours, *theirs = (
+        f"/{repository_id(each).partition('/')[2]}" for each in (url, *filter(None, syncer.urls))
+    )
+    return not theirs or any(path.endswith(ours) or ours.endswith(path) for path in theirs)
+
+
+def read_sync_tools(cluster: Cluster, central_for: OutputSettings | None = None) -> SyncTools:
     """List the objects of both tools in all namespaces. A kind that cannot be read is recorded as such."""
     objects: dict[ObjectName, Object] = {}
     not_served, unreadable = set(), {}
@@ -135,8 +192,10 @@ def read_sync_tools(cluster: Cluster) -> SyncTools:
         except NotServed:
             not_served.add(kind)
         except ClusterUnavailable as error:
+            if central_for and not isinstance(error, NotReadable):
+                return SyncTools.unreachable(str(error))  # each further kind would wait for its timeout too
             unreadable[kind] = str(error)
-    return SyncTools(objects, frozenset(not_served), unreadable)
+    return SyncTools(objects, frozenset(not_served), unreadable, central_for=central_for)
 
 
 class OutputSyncers:
@@ -250,6 +309,7 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
         if not has_left_git and not entry.get("hook"):
             resource, version = parse_resource(entry)
             objects[resource] = version
+    destination = text(at(spec, "destination", "server") or at(spec, "destination", "name"))
     return Syncer(
         name,
         live,
@@ -260,6 +320,8 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
         objects if at(live, "status", "resources") is not None else None,
         is_local=any(at(spec, "destination", key) in _LOCAL_DESTINATIONS for key in ("server", "name")),
         error=_quote(name, _application_error(live)),
+        urls=tuple(text(at(source, "repoURL")) for source in sources),
+        destination="" if destination in _LOCAL_DESTINATIONS else destination,
     )
 
 
@@ -295,4 +357,5 @@ def _read_application_set(name: ObjectName, live: Object) -> Syncer:
         for condition in conditions_of(live)
         if (condition.get("type"), condition.get("status")) == ("ErrorOccurred", "True")
     )
-    return Syncer(name, live, folders, error=_quote(name, next(errors, "")))
+    urls = (text(at(generator, "git", "repoURL")) for generator in sequence(at(live, "spec", "generators")))
+    return Syncer(name, live, folders, error=_quote(name, next(errors, "")), urls=tuple(urls))
