@@ -22,7 +22,12 @@ from gitops_rollout.errors import NoAnswer, RolloutError
 from gitops_rollout.history.latest_attempt import Attempt
 from gitops_rollout.history.output_history import open_output_history, with_detected_version
 from gitops_rollout.net.retry_after import Pauses
-from gitops_rollout.pipeline.connections import open_cluster, open_failed_pods, pipeline_cache_folder
+from gitops_rollout.pipeline.connections import (
+    open_cluster,
+    open_failed_pods,
+    open_sync_cluster,
+    pipeline_cache_folder,
+)
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.rollout.state.metric_window import query_window_seconds
@@ -178,8 +183,9 @@ def _open_live_status(settings: Settings, pipeline: Pipeline, head: str) -> Iter
     folder = pipeline_cache_folder(settings, pipeline) / "pods"
     own_settings, pipeline = replace(settings, cache=str(folder)), with_detected_version(settings, pipeline)
     connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
+    sync_cluster = open_sync_cluster(pipeline, folder)
     with (
-        closing(ClusterObserver(connect, failed_pods=failed_pods)) as observer,
+        closing(ClusterObserver(connect, failed_pods=failed_pods, sync_cluster=sync_cluster)) as observer,
         open_output_history(own_settings, pipeline, head) as history,
     ):
         yield LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)
