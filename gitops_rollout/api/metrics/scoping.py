@@ -5,7 +5,6 @@ The text is edited token by token, because `promql_parser` prints strings withou
 
 import re
 from collections.abc import Iterator
-from functools import lru_cache
 
 from gitops_rollout.api.metrics.pod_selectors import escape_label_value
 
@@ -27,7 +26,6 @@ _OPERATOR = re.compile(r"(?:and|or|unless|atan2|offset)\b", re.IGNORECASE)
 _MATCHER = re.compile(rf"(?:(\w+|{_STRING})\s*(?:=~|!~|!=|=)\s*)?(?:{_STRING})|\b(or)\b", re.IGNORECASE)
 
 
-@lru_cache(256)
 def scope_query(query: str, labels: MatchLabels) -> str:
     """Add the labels to each selector that does not name them itself. Raises ValueError for invalid text."""
     if not labels:
