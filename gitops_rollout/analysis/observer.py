@@ -99,8 +99,8 @@ class MetricsObserver:
     """The checks that have run in this pass. Planning a rollout for a new answer does not repeat them."""
     match_labels: MatchLabels = ()
     """The labels that `metrics` adds to every query."""
-    find_rival: Callable[[WorkloadKey], str] = lambda _key: ""
-    """Names a pipeline of another cluster that has the same workload and Prometheus, or returns ""."""
+    find_rival: Callable[[WorkloadKey], str] | None = None
+    """Set if other clusters' pipelines use this Prometheus. Names one that has a workload, or returns ""."""
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
@@ -282,7 +282,7 @@ class MetricsObserver:
     ) -> Doubt | None:
         """Return why a revision's series may be another cluster's. Raises MetricsUnavailable."""
         targets = read_targets(subject, since, now, self.metrics.at) if self.metrics else ()
-        return find_doubt(targets, pods, now, lambda: self.find_rival(key))
+        return find_doubt(targets, pods, now, lambda: self.find_rival(key) if self.find_rival else "")
 
     def _check_result(
         self, key: WorkloadKey, check: Check, step: StepChecks, step_doubt: Future[Doubt | None]

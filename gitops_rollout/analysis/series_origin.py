@@ -64,11 +64,11 @@ class Doubt:
     """This cluster's value of that label, if it is known."""
 
     def __str__(self) -> str:
-        value = "VALUE" if self.own_value is None else f'"{_printable(self.own_value)}"'
+        value = "<value>" if self.own_value is None else f'"{_printable(self.own_value)}"'
         other_remedy = "" if self.label else ", or this cluster's own metrics.url"
         return (
             f"its series may be another cluster's: {self.cause}. Give this pipeline "
-            f"`metrics.matchLabels: {{{self.label or 'LABEL'}: {value}}}`{other_remedy}"
+            f"`metrics.matchLabels: {{{self.label or '<label>'}: {value}}}`{other_remedy}"
         )
 
     def affects(self, check: Check, subject: QuerySubject) -> bool:

@@ -263,7 +263,7 @@ class PipelineParts:
             return ""
 
         labels = self.pipeline.metrics.match_labels if self.pipeline.metrics else ()
-        return MetricsObserver(self.metrics, match_labels=labels, find_rival=find_rival)
+        return MetricsObserver(self.metrics, match_labels=labels, find_rival=find_rival if rivals else None)
 
     # Cluster
 

@@ -58,6 +58,18 @@ def add_observations(
     if cluster_observer is not None and (trial_plan is None or trial_plan.needs_observation):
         observation = cluster_observer.observation(location, published, inputs.now)
         inputs, trial_plan = replace(inputs, observation=inputs.observation.merged_with(observation)), None
+    elif (
+        cluster_observer
+        and metrics_observer.find_rival
+        and published.file.state.candidate
+        and not inputs.command
+    ):
+        # The plan does not depend on the cluster, but only its pods can prove that the series are ours.
+        pods = cluster_observer.observation(location, published, inputs.now).pod_identifiers
+        inputs, trial_plan = (
+            replace(inputs, observation=replace(inputs.observation, pod_identifiers=pods)),
+            None,
+        )
     observed_input = metrics_observer.add_drain_status(
         metrics_observer.add_check_results(inputs, published), published
     )

@@ -55,12 +55,12 @@ def test_one_cluster_raises_no_doubt(case):
     ("targets", "remedy"),
     [
         ([target(cluster="eu"), target(OTHER, cluster="us")], '{cluster: "eu"}'),
-        ([target(cluster="eu"), target(cluster="us")], "{cluster: VALUE}"),
+        ([target(cluster="eu"), target(cluster="us")], "{cluster: <value>}"),
         ([target(region="eu"), target(OTHER, pod="chat-1", job="b", region="us")], '{region: "eu"}'),
         ([target(), target(OTHER, cluster="us")], '{cluster: ""}'),
-        ([target(NAMED, prometheus="a"), target(NAMED, prometheus="b")], "{prometheus: VALUE}"),
-        ([target(site="a"), target(OTHER, site="b")], "{LABEL: VALUE}"),
-        ([target(NAMED, node="n1"), target(NAMED, node="n2")], "{LABEL: VALUE}"),
+        ([target(NAMED, prometheus="a"), target(NAMED, prometheus="b")], "{prometheus: <value>}"),
+        ([target(site="a"), target(OTHER, site="b")], "{<label>: <value>}"),
+        ([target(NAMED, node="n1"), target(NAMED, node="n2")], "{<label>: <value>}"),
     ],
 )
 def test_pooled_clusters_are_named_with_the_setting(targets, remedy):
