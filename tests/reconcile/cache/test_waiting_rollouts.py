@@ -312,9 +312,12 @@ def test_a_failed_check_rolls_back_before_a_new_source_commit_is_built(waiting):
 
 
 def test_the_presets_of_a_reused_plan_send_the_same_queries_side_by_side(waiting):
-    sent, both_in_flight = [], Barrier(2, timeout=30)
+    sent, origins, both_in_flight = [], [], Barrier(2, timeout=30)
 
     def answer(query, moments):
+        if query.startswith("max_over_time(up{"):  # one for each workload precedes its checks
+            origins.append(query)
+            return ()
         sent.append((query, tuple(moments)))
         both_in_flight.wait()
         return ()
@@ -327,8 +330,9 @@ def test_the_presets_of_a_reused_plan_send_the_same_queries_side_by_side(waiting
     waiting.poll()
     waiting.later(minutes=1)
     sent.clear()
+    origins.clear()
     assert poll(waiting)[1] == set()
-    assert len(sent) == 4
+    assert (len(sent), len(origins)) == (4, 2)
     assert set(sent[:2]) == set(sent[2:])
 
 
