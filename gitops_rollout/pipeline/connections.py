@@ -7,8 +7,9 @@ so that a command does not spend time loading libraries that it never uses.
 
 import hashlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,6 +23,7 @@ from gitops_rollout.api.settings.settings import (
 )
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
+from gitops_rollout.cluster.observe.observer import SyncCluster
 from gitops_rollout.cluster.sync_tools.sync_requests import SyncObjects
 from gitops_rollout.errors import BadSettings, RolloutError
 from gitops_rollout.forge.providers.credentials import remote_with_credentials
@@ -31,6 +33,7 @@ from gitops_rollout.git.repository import open_repository
 from gitops_rollout.git.signing import SigningRepository
 from gitops_rollout.git.verification import VerifyingRepository
 from gitops_rollout.net.pod_proxy import PodProxy
+from gitops_rollout.output.listing import read_output
 from gitops_rollout.ports import Cluster, Forge, Metrics, Repository, Routers, SourceRepository
 
 if TYPE_CHECKING:
@@ -114,6 +117,8 @@ def open_routers(settings: ClusterSettings | None) -> Routers | None:
 
 MAX_CLUSTER_TIMEOUT = 10
 """The longest timeout for a cluster request, in seconds. A hanging cluster would delay a rollback."""
+SYNC_CLUSTER_CACHE = "sync-cluster"
+"""The folder for the sync cluster's API discovery, in a pipeline's cache folder."""
 
 
 @contextmanager
@@ -176,6 +181,14 @@ def open_cluster(settings: ClusterSettings | None, folder: Path, timeout: int) -
     return BatchedCluster(cluster, cluster.versions_only(), cluster.admission())
 
 
+def open_sync_cluster(pipeline: Pipeline, folder: Path) -> SyncCluster | None:
+    """Return the cluster of Flux or Argo CD, without connecting; None if they run beside the workloads."""
+    if (settings := pipeline.separate_sync_cluster) is None:
+        return None
+    connect = partial(open_cluster, settings, folder / SYNC_CLUSTER_CACHE, MAX_CLUSTER_TIMEOUT // 2)
+    return SyncCluster(connect, pipeline.output)
+
+
 def _open_pod_proxy(settings: ClusterSettings | None, namespace: str) -> PodProxy | None:
     """Return the probe's way through the API server; None inside the cluster, which has a direct one."""
     if settings is None or settings.context is None:
@@ -208,6 +221,19 @@ def open_output_for_reading(settings: Settings, pipeline: Pipeline, head: str) -
     with closing(open_output(settings, pipeline, clone)) as output:
         output.fetch({f"refs/heads/{pipeline.output.branch}": head})
         yield output
+
+
+def read_published_workloads(
+    settings: Settings, pipeline: Pipeline, clone: Path
+) -> Collection[tuple[str, str]] | None:
+    """Return the namespace and name of each workload in a pipeline's output; None if it cannot be read."""
+    branch = f"refs/heads/{pipeline.output.branch}"
+    with suppress(RolloutError), closing(open_output(settings, pipeline, clone)) as output:
+        head = output.refs(branch).get(branch)
+        if head is not None:
+            output.fetch({branch: head})
+        return set(read_output(output, head, pipeline.output.root).workload_trees)
+    return None
 
 
 def connect_forge(settings: ForgeSettings, branch: str, timeout: int, *, forks: bool = False) -> Forge:

@@ -153,6 +153,10 @@ class ClusterSettings:
     publish_container_output: bool = False
     """Whether a failed container's last words may appear in Git, pull requests and notifications."""
 
+    def is_same_place(self, other: "ClusterSettings | None") -> bool:
+        """Return whether both certainly name one cluster. Two contexts may do so too."""
+        return other is not None and (self.context, self.kubeconfig) == (other.context, other.kubeconfig)
+
 
 @dataclass(frozen=True, slots=True)
 class MetricsSettings:
@@ -314,6 +318,15 @@ class Pipeline:
     def observes(self) -> bool:
         """Return whether observations of the cluster confirm this pipeline's rollout steps."""
         return self.cluster is not None and self.cluster.observe
+
+    @property
+    def separate_sync_cluster(self) -> ClusterSettings | None:
+        """Return `sync_cluster`, unless it only repeats `cluster` or there is none."""
+        return (
+            None
+            if self.cluster is None or self.cluster.is_same_place(self.sync_cluster)
+            else self.sync_cluster
+        )
 
     @property
     def uses_cluster(self) -> bool:

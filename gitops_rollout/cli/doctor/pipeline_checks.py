@@ -13,13 +13,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache, partial
 
+from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import ForgeSettings
 from gitops_rollout.cli.doctor import cluster_checks
 from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warnings
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
 from gitops_rollout.cli.doctor.forge_checks import check_branch_rules, check_forge_permissions
 from gitops_rollout.cli.doctor.gate_rehearsal import rehearse_gate
-from gitops_rollout.cli.doctor.metric_checks import try_metric_checks
+from gitops_rollout.cli.doctor.metric_checks import check_connection, try_metric_checks
 from gitops_rollout.cli.doctor.permissions import (
     check_permissions,
     check_room_permissions,
@@ -30,11 +31,11 @@ from gitops_rollout.cli.doctor.program_checks import check_programs
 from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, check_schemas
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
+from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
-from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, connect_forge
+from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, SYNC_CLUSTER_CACHE, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.ports import Metrics
 from gitops_rollout.probe.prober import read_key_file
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -115,7 +116,7 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         yield "rights: room", check_room_permissions(resource_name_of, access.has_permission)
         if runner.pipeline.makes_dry_runs:
             yield "rights: dry run", check_dry_run_permissions(fleet, resource_name_of, access.has_permission)
-        yield from check_sync_requests(runner.cluster_observer, runner.pipeline, fleet, access.has_permission)
+        yield from _check_sync_access(runner, runner.cluster_observer, fleet, access.has_permission)
         yield from cluster_checks.check_crds(
             runner.cluster_observer, runner.pipeline, fleet, resource_name_of
         )
@@ -126,6 +127,28 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         runner.cluster_observer, runner.kinds.values(), configured, fleet
     )
     yield from cluster_checks.check_gateways(runner.cluster_observer, fleet, runner.pipeline.kthena)
+
+
+def _check_sync_access(
+    runner: PipelineRunner,
+    observer: ClusterObserver,
+    fleet: Fleet,
+    has_permission: Callable[[Permission], bool],
+) -> Iterator[tuple[str, Finding]]:
+    """Yield the findings about access to Flux or Argo CD. `has_permission` asks the workloads' cluster."""
+    from gitops_rollout.cluster.client.permissions import KubernetesAccess  # noqa: PLC0415
+
+    if (central := runner.pipeline.separate_sync_cluster) is None:
+        yield from check_sync_requests(observer, runner.pipeline, fleet, has_permission)
+        return
+    folder = runner.pass_cache_file.parent / SYNC_CLUSTER_CACHE
+    try:
+        with closing(KubernetesAccess(central, folder, MAX_CLUSTER_TIMEOUT)) as access:
+            version, _ = access.version()
+            yield "sync cluster", Finding(Answer.YES, f"Kubernetes {sanitize_cluster_text(version)}")
+            yield from check_sync_requests(observer, runner.pipeline, fleet, access.has_permission)
+    except RolloutError as error:
+        yield "sync cluster", _error_finding(error)
 
 
 def _error_finding(error: RolloutError) -> Finding:
@@ -147,8 +170,8 @@ def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, Connection
     if runner.pipeline.forge is not None:
         yield "forge", partial(_check_forge, runner, runner.pipeline.forge)
         yield "rights: forge", partial(check_forge_permissions, runner, runner.pipeline.forge)
-    if runner.metrics is not None:
-        yield "metrics", partial(_check_metrics, runner.metrics)
+    if runner.metrics is not None and runner.pipeline.metrics is not None:
+        yield "metrics", partial(check_connection, runner.metrics, runner.pipeline.metrics.match_labels)
     for key in runner.pipeline.cluster.probe_keys if runner.pipeline.cluster else ():
         yield f"probe key: {key.namespace}/{key.workload or '*'}", partial(_check_probe_key, key.file)
 
@@ -179,9 +202,3 @@ def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Findi
     if may_publish is None:
         return Finding(Answer.UNKNOWN, f"pull requests are readable; output branch: {_HIDDEN_RULE_MESSAGE}")
     return _YES if may_publish else Finding(Answer.NO, f"the output branch: {_PROTECTED_MESSAGE}")
-
-
-def _check_metrics(metrics: Metrics) -> Finding:
-    if metrics.at("vector(1)", [datetime.now(UTC)]):
-        return _YES
-    return Finding(Answer.NO, "it responds, but returns a wrong result for a constant query")
