@@ -327,7 +327,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
     """Explain why a `rollback --now` would not publish its target in this pass, by planning it. Else ""."""
     if inputs.command is None or not rollback.is_immediate(inputs.command):
         return ""
-    target, planned = rollback.find_target(builder, inputs.command.revision), plan(inputs, published)
+    target, planned = rollback.find_target(builder, inputs.command.revision, inputs), plan(inputs, published)
     if target is None or rollback.is_published(planned.state, target.id):
         return ""
     candidate = planned.state.candidate

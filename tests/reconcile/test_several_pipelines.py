@@ -130,20 +130,22 @@ FREEZE = (
 
 
 @strategies
-@pytest.mark.parametrize("hold", ["freeze", "window"])
-def test_a_revision_behind_the_calendar_costs_no_canary(start, fields, hold):
+@pytest.mark.parametrize("hold", ["freeze", "window", "suspend"])
+def test_a_revision_that_may_not_start_costs_no_canary(start, fields, hold):
     fleet = start({"eu": []}, fields + ', windows: [{cron: "0 11 * * *", duration: 2h, tz: UTC}]')
     fleet.commit(2)
     fleet.step("eu")
     if hold == "freeze":
         fleet.world.commit({"eu/freeze.yaml": FREEZE})
-    else:
+    elif hold == "window":
         fleet.world.later(hours=2)
+    else:
+        fleet.world.commit({"eu/policy.yaml": policy(spec=f"{{{fleet.fields}, suspend: true}}")})
     fleet.commit(3)
     assert "so this rollout stays" in str(fleet.poll("eu").notes)
     assert fleet.versions("eu") == (1, 2, 2)
 
-    fleet.world.commit({"eu/freeze.yaml": None})
+    fleet.world.commit({"eu/freeze.yaml": None, "eu/policy.yaml": policy(spec=f"{{{fleet.fields}}}")})
     fleet.world.later(hours=22 if hold == "window" else 0)
     fleet.finish("eu")
     assert fleet.versions("eu") == (3, None, None)
@@ -277,6 +279,17 @@ def test_a_failure_does_not_hold_the_pipelines_before_it_or_a_rollback(start):
     fleet.commit(1)
     fleet.finish("eu")
     assert (fleet.versions("staging")[0], fleet.versions("eu")[0]) == (2, 1)
+
+
+def test_rollback_undoes_the_last_rollout_while_a_newer_revision_waits_for_staging(start):
+    fleet = start(PAIR)
+    pass_staging(fleet, 2)
+    fleet.finish("eu")
+    fleet.commit(3)
+    fleet.poll_all()
+    fleet.poll("eu", Command(CommandKind.ROLLBACK, immediate=True))
+    fleet.finish("eu")
+    assert fleet.versions("eu") == (1, None, None)
 
 
 def test_a_retry_lifts_the_hold(start):

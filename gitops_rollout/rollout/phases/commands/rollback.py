@@ -20,6 +20,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
+from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -39,7 +40,7 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     if inputs.desired.presence in (Presence.ABSENT, Presence.HELD) and not spec_may_exist:
         return "its spec is gone from the source: put it back, then roll back"
 
-    target = find_target(builder, command.revision)
+    target = find_target(builder, command.revision, inputs)
     if target is None:
         return _why_not_found(builder, command.revision.strip())
 
@@ -77,10 +78,20 @@ def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> s
     )
 
 
-def find_target(builder: PlanBuilder, name: str) -> Revision | None:
+def find_target(builder: PlanBuilder, name: str, inputs: PlanInput | None = None) -> Revision | None:
     """Find the revision that the user names; without a name, the previous stable one."""
-    history = builder.history
-    return history.find_named(name) if name.strip() else history.get(_previous_stable(builder.state))
+    history, state = builder.history, builder.state
+    if name.strip():
+        return history.find_named(name)
+    # With a busy source, some revision always waits for an earlier pipeline. The user cannot mean that one.
+    is_waiting = state.phase is RolloutPhase.OFFERED and state.postponed is None and bool(state.stables)
+    if (
+        inputs
+        and is_waiting
+        and succession.find_clearance(inputs, builder, history[state.offered or ""]).hold
+    ):
+        return history.get(state.stables[0])
+    return history.get(_previous_stable(state))
 
 
 def _previous_stable(state: State) -> str | None:
@@ -99,7 +110,7 @@ def _previous_stable(state: State) -> str | None:
 
 def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
     """Hold the target until the source wants another revision."""
-    target = find_target(builder, command.revision)
+    target = find_target(builder, command.revision, inputs)
     if target is None:
         return builder
     source_digest = _source_digest(inputs, builder)

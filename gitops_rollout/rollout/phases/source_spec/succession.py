@@ -192,6 +192,7 @@ def _find_start_hold(inputs: PlanInput, builder: PlanBuilder, revision: Revision
     return first_hold(
         (
             closure.hold if closure is not None else None,
+            Hold(HoldKind.OTHER, "the end of the suspension") if builder.policy.suspend else None,
             find_clearance(inputs, builder, revision).hold,
             desired.find_hold(HoldKind.ENVIRONMENT),
             desired.find_hold(HoldKind.QUEUE),
