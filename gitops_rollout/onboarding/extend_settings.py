@@ -35,8 +35,10 @@ def add_folders(request: Request, environments: Sequence[Environment], notes: No
             paths = sequence(at(draft, "source", "paths")) or pipelines[fitting[0]].source.paths
             drafts[fitting[0]] = with_at(draft, ("source", "paths"), [*paths, *new])
         elif new:
-            namespace = f" with `defaultNamespace: {environment.namespace}`" if environment.namespace else ""
-            notes.to_do.append(f"Add {first_few(new)} to a pipeline{namespace}, and run init again.")
+            fields = [f"`defaultNamespace: {environment.namespace}`"] if environment.namespace else []
+            fields += [f"`after: [{', '.join(environment.after)}]`"] if environment.after else []
+            details = f" with {' and '.join(fields)}" if fields else ""
+            notes.to_do.append(f"Add {first_few(new)} to a pipeline{details}, and run init again.")
     return drafts
 
 

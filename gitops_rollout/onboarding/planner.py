@@ -21,11 +21,13 @@ from gitops_rollout.onboarding.policies import Placement, choose_policies, place
 from gitops_rollout.onboarding.proposal import canary, layout
 from gitops_rollout.onboarding.proposal.capacity import fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
+from gitops_rollout.onboarding.proposal.order import order_production
 from gitops_rollout.onboarding.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice, RouteFinder
 from gitops_rollout.onboarding.proposal.settings import (
     Notes,
     assign_clusters,
+    check_pipeline_names,
     complete_pipeline,
     describe_live,
     describe_unmanaged,
@@ -91,7 +93,13 @@ class _Planner:
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
         found_environments = self._find_environments(self.files) if self.files else []
+        request = self.request
+        found_environments = order_production(
+            found_environments, request.first, request.pipelines, request.clusters, self.notes
+        )
         environments = found_environments or [fallback]
+        check_pipeline_names("--prometheus", request.prometheus, environments)
+        check_pipeline_names("--prometheus-label", request.prometheus_labels, environments)
         self.workloads_of_all = frozenset(key for found in environments for key in found.workloads)
         assigned = assign_clusters(environments, self.request.clusters)
         facts: dict[ClusterSettings | None, ClusterFacts] = {None: ClusterFacts()}
@@ -165,9 +173,14 @@ class _Planner:
     ) -> Object:
         chosen = self._chosen_fields(environment, cluster, is_alone=is_alone)
         parsed = parse_pipeline(chosen).cluster
-        return complete_pipeline(
+        draft = complete_pipeline(
             chosen, environment, self.read_cluster(parsed) if parsed else ClusterFacts(), self.notes
         )
+        given = self.request.prometheus_labels
+        labels = {**given.get("", {}), **given.get(environment.name, {})}
+        if labels and "metrics" not in draft:
+            raise BadSettings(f"--prometheus-label: pipeline {environment.name} needs --prometheus")
+        return with_at(draft, ("metrics", "matchLabels"), labels) if labels else draft
 
     def _chosen_fields(
         self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
@@ -179,6 +192,8 @@ class _Planner:
                 f"Manifests without a namespace in {first_few(environment.paths)} are synced to "
                 f"{environment.namespace}."
             )
+        if url := self.request.prometheus.get(environment.name, self.request.prometheus.get("")):
+            chosen["metrics"] = {"url": url}
         if not is_alone:
             chosen["output"] = {**mapping(chosen["output"]), "root": f"rollouts/{environment.name}"}
         if cluster is not None:

@@ -269,9 +269,10 @@ class Survey:
             or any(declares_workload(content) for path in inputs for _, content in self.read_files(path))
         )
         problems = [*(problem for item in workloads for problem in item.problems), *suspects, *failures]
+        origins = {WorkloadKey(item.namespace, item.kind, item.name): item.file for item in workloads}
         return Unit(
             folder,
-            frozenset(WorkloadKey(item.namespace, item.kind, item.name) for item in workloads),
+            frozenset(origins),
             bool(contents.objects or contents.policies),
             is_broken,
             bool(suspects),
@@ -281,6 +282,7 @@ class Survey:
             namespace,
             {self._object_key(item): item.file for item in items if item.category is ItemCategory.OTHER},
             has_release=bool(release_files),
+            origins=origins,
         )
 
     def _take_servers(

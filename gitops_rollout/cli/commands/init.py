@@ -104,6 +104,8 @@ def init(
     sync: options.Sync = None,
     fetch_charts: options._FetchCharts = False,
     chart_login: options._ChartLogin = None,
+    first: options.First = None,
+    prometheus_label: options.PrometheusLabels = None,
 ) -> None:
     """Write settings and propose a canary policy.
 
@@ -160,7 +162,6 @@ def init(
         "defaultNamespace": namespace,
         "credentials": credentials,
         "forge": None if forge is None else {"type": forge, **authority},
-        "metrics": None if prometheus is None else {"url": prometheus},
     }
     pipeline: Object = {
         "source": {"url": url, "branch": source_branch or "main", **authority},
@@ -200,6 +201,9 @@ def init(
         accepts_downtime=bool(accept_downtime),
         fetches_charts=fetch_charts,
         settings=mapping(read_settings_document(config)) if revises else {},
+        first=first or "",
+        prometheus=options.parse_prometheus(given.get("prometheus", ()), pipeline),
+        prometheus_labels=options.parse_labels(prometheus_label or ()),
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
@@ -236,6 +240,8 @@ def _choose_url(named: str | None, checkout: Checkout | None, *, needs_https: bo
 
 def _select_given(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that the user gave, and that a later run remembers."""
+    if isinstance(url := parameters["prometheus"], str):  # from a program for an earlier release
+        parameters = {**parameters, "prometheus": [url]}
     return {
         name: value
         for name, value in parameters.items()

@@ -7,7 +7,7 @@ import hashlib
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,6 +16,7 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.cli.init.options import split_label, split_prometheus
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import ask_checkout
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER, POLICY_FOLDER
@@ -33,6 +34,12 @@ _REPLACES = {
     "password_file": ("github_app", "key_file"),
 }
 """The earlier options that an option cancels, because they exclude each other."""
+_PIPELINE_OF: dict[str, Callable[[str], str]] = {
+    "context": lambda entry: entry.partition("=")[0] if "=" in entry else "",
+    "prometheus": lambda entry: split_prometheus(entry)[0],
+    "prometheus_label": lambda entry: split_label(entry)[0],
+}
+"""The options whose entries replace only the earlier ones of the same pipeline."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,10 +58,11 @@ class EarlierRun:
         options = {name: value for name, value in self.options.items() if name not in cancelled} | dict(given)
         if "frontend" in given:
             options["frontend"] = [*dict.fromkeys((*self.options.get("frontend", ()), *given["frontend"]))]
-        if "context" in given:
-            named = set(map(_pipeline_of, given["context"]))
-            others = [entry for entry in self.options.get("context", ()) if _pipeline_of(entry) not in named]
-            options["context"] = [*others, *given["context"]]
+        for name, pipeline_of in _PIPELINE_OF.items():
+            if name in given:
+                named = set(map(pipeline_of, given[name]))
+                others = [entry for entry in self.options.get(name, ()) if pipeline_of(entry) not in named]
+                options[name] = [*others, *given[name]]
         return options
 
     def list_edited(self) -> set[Path]:
@@ -88,6 +96,8 @@ def load_run(checkout: Checkout | None, config: Path) -> EarlierRun:
             run.options.update(
                 {name: Path(run.options[name]) for name in _PATH_OPTIONS if name in run.options}
             )
+            if isinstance(url := run.options.get("prometheus"), str):  # earlier releases took only one
+                run.options["prometheus"] = [url]
             return run
     return EarlierRun()
 
@@ -122,10 +132,6 @@ def _locate_record(checkout: Checkout | None, config: Path) -> Path | None:
     # The paths in the record start from the current folder.
     place = ascii([os.path.relpath(path, checkout.root) for path in (Path.cwd(), config)])
     return Path(folder, f"gitops-rollout-init-{_digest(place)[:12]}.json")
-
-
-def _pipeline_of(context: str) -> str:
-    return context.partition("=")[0] if "=" in context else ""
 
 
 def _flatten(settings: Object) -> Iterator[tuple[str, str]]:

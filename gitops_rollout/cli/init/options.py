@@ -82,8 +82,28 @@ Kubeconfig = Annotated[
     _option("--kubeconfig", "FILE", _CLUSTER, "Kubeconfig; alone, it selects its current context"),
 ]
 Prometheus = Annotated[
+    list[str] | None,
+    _option(
+        "--prometheus",
+        "[PIPELINE=]URL",
+        _CLUSTER,
+        "Prometheus for the checks; may be repeated (default: detected in the cluster)",
+    ),
+]
+PrometheusLabels = Annotated[
+    list[str] | None,
+    _option(
+        "--prometheus-label",
+        "[PIPELINE=]NAME=VALUE",
+        _CLUSTER,
+        "Label of a cluster's series in a shared Prometheus (default: detected)",
+    ),
+]
+First = Annotated[
     str | None,
-    _option("--prometheus", "URL", _CLUSTER, "Prometheus for the checks (default: detected in the cluster)"),
+    _option(
+        "--first", "PIPELINE", _CLUSTER, "Production cluster to start in (default: a canary, or the smallest)"
+    ),
 ]
 Apply = Annotated[
     bool, _option("--apply", None, _CLUSTER, "Let the service apply the output, without Argo CD or Flux")
@@ -223,6 +243,37 @@ def parse_clusters(contexts: Sequence[str], kubeconfig: str | None) -> dict[str,
             raise BadSettings("--context: name one context, or one PIPELINE=CONTEXT for each pipeline")
         clusters[pipeline] = {"context": name, **({"kubeconfig": kubeconfig} if kubeconfig else {})}
     return clusters
+
+
+def split_prometheus(argument: str) -> tuple[str, str]:
+    """Return the pipeline, or "", and the URL, which may itself contain `=`."""
+    named = re.fullmatch(r"([^=:/]*)=(.*)", argument)
+    return (named[1], named[2]) if named else ("", argument)
+
+
+def parse_prometheus(arguments: Sequence[str], pipeline: Object) -> dict[str, str]:
+    urls = dict(map(split_prometheus, arguments))
+    if len(urls) < len(arguments) or not all(urls.values()):
+        raise BadSettings("--prometheus: name one URL, or one PIPELINE=URL for each pipeline")
+    for url in urls.values():
+        validate_pipeline({**pipeline, "metrics": {"url": url}})
+    return urls
+
+
+def split_label(argument: str) -> tuple[str, str, str]:
+    """Return the pipeline, or "", and the label's name and value. Raises BadSettings."""
+    parts = re.fullmatch(r"(?:([^=]*)=)?([A-Za-z_]\w*)=(.+)", argument, re.ASCII)
+    if parts is None:
+        raise BadSettings("--prometheus-label: write [PIPELINE=]NAME=VALUE, such as prod-eu=cluster=eu-1")
+    return parts[1] or "", parts[2], parts[3]
+
+
+def parse_labels(arguments: Sequence[str]) -> dict[str, Object]:
+    labels: dict[str, Object] = {}
+    for pipeline, name, value in map(split_label, arguments):
+        if labels.setdefault(pipeline, {}).setdefault(name, value) != value:
+            raise BadSettings(f"--prometheus-label: {name} has two values; write PIPELINE={name}=VALUE")
+    return labels
 
 
 def parse_gateway(gateway: str, implementation: str, hostname: str) -> GatewayChoice:

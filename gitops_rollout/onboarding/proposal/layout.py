@@ -25,7 +25,7 @@ DEFAULT_PIPELINE = "default"
 _ENVIRONMENTS = (
     ("dev", "development", "sandbox"),
     ("test", "testing", "qa", "integration"),
-    ("staging", "stage", "stg", "preprod", "uat"),
+    ("staging", "stage", "stg", "preprod", "preproduction", "nonprod", "uat"),
     ("prod", "production", "prd"),
 )
 """The usual names of environments, in the order in which a change passes through them."""
@@ -57,6 +57,8 @@ class Unit:
     object_files: Mapping[ObjectKey, str] = field(default_factory=dict)
     """The file of each object that is no workload by its kind."""
     has_release: bool = False
+    origins: Mapping[WorkloadKey, str] = field(default_factory=dict)
+    """The file that defines each workload; for an overlay, the one in its base."""
 
     @property
     def may_hold_workloads(self) -> bool:
@@ -75,6 +77,8 @@ class Environment:
     """The reason for each folder that it reads."""
     namespace: str = ""
     """Its default namespace, if sync objects show it."""
+    specs: tuple[Spec, ...] = ()
+    origins: Mapping[WorkloadKey, str] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -91,7 +95,7 @@ class Layout:
 def environment_rank(name: str) -> int | None:
     """Return the position of an environment such as `prod-eu` on the way to production, if it has one."""
     # Split into words, `pre-prod` would count as production.
-    words = re.split(r"[^a-z]+", name.lower().replace("pre-prod", "preprod"))
+    words = re.split(r"[^a-z]+", re.sub(r"(pre|non)[-_]prod", r"\1prod", name.lower()))
     for rank, usual_names in enumerate(_ENVIRONMENTS):
         if any(word in usual_names for word in words):
             return rank
@@ -286,7 +290,13 @@ def _build_environment(
         left_out = [unit.folder for unit in units if unit.folder not in taken]
         paths = [_widen(path, left_out, scope) for path in paths]
     environment = Environment(
-        name, _outermost(paths), _workloads_of(members), evidence=evidence, namespace=namespace
+        name,
+        _outermost(paths),
+        _workloads_of(members),
+        evidence=evidence,
+        namespace=namespace,
+        specs=tuple(_specs_of(own)),
+        origins={key: unit.origins.get(key, "") for unit in own for key in unit.workloads},
     )
     return environment, doubts
 
@@ -484,7 +494,7 @@ def _outermost(folders: Iterable[str]) -> tuple[str, ...]:
 
 
 def _in_rollout_order(environments: Sequence[Environment]) -> list[Environment]:
-    """Sort the environments, and let each wait for those of the stage before it."""
+    """Sort the environments, and let each wait for the stage before it. `order` divides production."""
     names_by_rank: dict[int, list[str]] = {}
     for environment in environments:
         rank = environment_rank(environment.name)

@@ -43,6 +43,12 @@ class Request:
     """The existing settings, if any."""
     extends: bool = False
     """Whether their pipelines stay as they are, apart from new folders."""
+    first: str = ""
+    """The production pipeline that gets a change before the others."""
+    prometheus: Mapping[str, str] = field(default_factory=dict)
+    """The URL by pipeline, with "" as in `clusters`."""
+    prometheus_labels: Mapping[str, Object] = field(default_factory=dict)
+    """The setting `metrics.matchLabels` by pipeline, with "" as in `clusters`."""
 
     @property
     def pipelines(self) -> Sequence[Pipeline]:

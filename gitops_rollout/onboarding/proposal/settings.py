@@ -27,17 +27,22 @@ class Notes:
     to_do: list[str] = field(default_factory=list)
 
 
+def check_pipeline_names(option: str, named: Collection[str], environments: Sequence[Environment]) -> None:
+    """Raise BadSettings if an option names a pipeline that does not exist."""
+    names = [environment.name for environment in environments]
+    if unknown := sorted(set(named) - {"", *names}):
+        raise BadSettings(
+            f"{option}: there is no pipeline {unknown[0]}; the pipelines are {', '.join(names)}"
+        )
+
+
 def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, Object]) -> dict[str, Object]:
     """Return the `cluster` setting of each pipeline that has one. Raises BadSettings for an unknown name.
 
     Pipelines that define the same workload cannot share a cluster. The one that the context's name mentions
     gets it, or else the first.
     """
-    names = [environment.name for environment in environments]
-    if unknown := sorted(clusters.keys() - {"", *names}):
-        raise BadSettings(
-            f"--context: there is no pipeline {unknown[0]}; the pipelines are {', '.join(names)}"
-        )
+    check_pipeline_names("--context", clusters, environments)
     assigned = {name: cluster for name, cluster in clusters.items() if name}
     context = text(at(clusters.get(""), "context"))
     taken: set[WorkloadKey] = set()
