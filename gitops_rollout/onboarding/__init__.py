@@ -6,7 +6,8 @@ Nothing here writes a file.
 - The repository: `repository` reads it, and `survey` runs the source reader (and so kustomize and helm).
   `synced` starts from the folders that Flux or Argo CD deploys.
 - Charts: `releases` judges them, and `remote_charts` finds the model servers in remote ones.
-- Live systems: `live_cluster` reads the cluster, and `live_metrics` asks Prometheus.
+- Live systems: `live_cluster` reads the cluster, and `live_metrics` asks Prometheus. `shared_prometheus`
+  tells the clusters in it apart.
 - The files: `policies` chooses each workload's policy, and `overlay` lets files be validated before they
   exist. `extend_settings` adds to existing settings, and `deploy` generates the installation.
 - Warnings: `left_out` finds the workloads that remain, and `source_warnings` the values that would not reach

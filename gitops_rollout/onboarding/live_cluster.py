@@ -43,6 +43,7 @@ _OPTIONAL = {
     **dict.fromkeys(("Node", "ResourceQuota", "PersistentVolumeClaim"), "v1"),
     **dict.fromkeys(("Queue", "PodGroup"), volcano.API_VERSION),
     "NodePool": KARPENTER,
+    "Prometheus": "monitoring.coreos.com/v1",
 }
 _CRD = "CustomResourceDefinition"
 

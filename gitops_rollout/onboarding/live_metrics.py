@@ -1,13 +1,15 @@
-"""Ask Prometheus which engine's metrics each workload exports, before `init` proposes checks for them."""
+"""Ask Prometheus which engines and clusters its series come from, before `init` proposes checks."""
 
+import json
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 from gitops_rollout.analysis.exported_engines import find_exported_engines
+from gitops_rollout.analysis.in_flight_query import IN_FLIGHT_GAUGES
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, pod_matchers
@@ -54,6 +56,20 @@ def ask_prometheus(
             ):
                 found[key] = engines
     return found
+
+
+def list_series(
+    settings: MetricsSettings, namespaces: Collection[str], names: Sequence[str]
+) -> list[Mapping[str, str]] | None:
+    """Return the labels of the pods in these namespaces, and `names` of all targets; None on failure."""
+    if _is_out_of_reach(settings.url):
+        return None
+    gauges = dict.fromkeys(("up", "kube_pod_info", *(known[0] for known in IN_FLIGHT_GAUGES.values())))
+    terms = [f"{gauge}{{namespace=~{json.dumps('|'.join(sorted(namespaces)))}}}" for gauge in gauges]
+    query = " or ".join((*terms, f"group by ({', '.join(names)}) (up)"))
+    with suppress(MetricsUnavailable), open_metrics(settings, _TIMEOUT) as metrics:
+        return [series.labels for series in metrics.at(query, [datetime.now(UTC)])] if metrics else None
+    return None
 
 
 def _is_out_of_reach(url: str) -> bool:

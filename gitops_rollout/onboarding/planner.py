@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from os.path import expanduser
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
@@ -21,6 +21,7 @@ from gitops_rollout.onboarding.policies import Placement, choose_policies, place
 from gitops_rollout.onboarding.proposal import canary, layout
 from gitops_rollout.onboarding.proposal.capacity import fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
+from gitops_rollout.onboarding.proposal.home import describe_home, place_of
 from gitops_rollout.onboarding.proposal.order import order_production
 from gitops_rollout.onboarding.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice, RouteFinder
@@ -34,6 +35,7 @@ from gitops_rollout.onboarding.proposal.settings import (
 )
 from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.remote_charts import find_remote_servers
+from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
@@ -89,6 +91,8 @@ class _Planner:
     """The chart repositories that the new releases need."""
     syncers: Sequence[Object] = ()
     """The sync objects as their parents apply them."""
+    home: Object = field(default_factory=dict)
+    """The cluster that the service will run in."""
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -98,27 +102,27 @@ class _Planner:
             found_environments, request.first, request.pipelines, request.clusters, self.notes
         )
         environments = found_environments or [fallback]
-        check_pipeline_names("--prometheus", request.prometheus, environments)
-        check_pipeline_names("--prometheus-label", request.prometheus_labels, environments)
         self.workloads_of_all = frozenset(key for found in environments for key in found.workloads)
-        assigned = assign_clusters(environments, self.request.clusters)
-        facts: dict[ClusterSettings | None, ClusterFacts] = {None: ClusterFacts()}
-        pipelines: list[Json] = []
-        if self.request.extends:
-            drafts = add_folders(self.request, found_environments, self.notes)
+        if request.extends:
+            drafts = add_folders(request, found_environments, self.notes)
+            self.home = request.home.choose(drafts)
         else:
-            drafts = [
-                self._draft_pipeline(found, assigned.get(found.name), is_alone=len(environments) == 1)
-                for found in environments
-            ]
-        for draft in drafts:
-            cluster = parse_pipeline(draft).cluster
-            if cluster is not None and cluster.context:
-                facts[cluster] = self.read_cluster(cluster)
+            drafts = self._draft_pipelines(environments)
+        if request.home.wanted:  # a misspelt context must not pass for a further cluster
+            self._read_facts(parse_pipeline({**request.pipeline, "cluster": self.home}))
+        self.notes.assumed += describe_home(self.home, drafts)
+        parsed = [parse_pipeline(draft) for draft in drafts]
+        workloads = {found.name: found.workloads for found in environments}
+        labels = find_labels(parsed, workloads, self._read_facts, self.notes)
+        facts: dict[ClusterSettings | None, ClusterFacts] = {}
+        pipelines: list[Json] = []
+        for draft, pipeline in zip(drafts, parsed, strict=True):
+            facts[pipeline.cluster] = self._read_facts(pipeline)
             fields = allow_repositories(draft, self.repositories)
-            pipelines.append(
-                self._add_policies(fields, facts.get(cluster, facts[None]), is_alone=len(drafts) == 1)
+            fields = add_labels(
+                fields, labels.get(pipeline.name, {}), self.notes, may_edit=not request.extends
             )
+            pipelines.append(self._add_policies(fields, facts[pipeline.cluster], is_alone=len(drafts) == 1))
         for cluster_facts in facts.values():
             self.notes.found += describe_unmanaged(cluster_facts, self.managed, self.model_routes)
         routes = [
@@ -151,6 +155,7 @@ class _Planner:
             evidence=tuple(self.evidence),
             left_out=tuple(dict.fromkeys(self.left_out)),
             probed_ports=self.probed_ports,
+            unlabelled=tuple(name for name, found in labels.items() if not found),
         )
 
     def _explain_spare_gpus(self) -> None:
@@ -168,18 +173,42 @@ class _Planner:
                 "of workloads with GPUs."
             )
 
-    def _draft_pipeline(
-        self, environment: layout.Environment, cluster: Object | None, *, is_alone: bool
-    ) -> Object:
-        chosen = self._chosen_fields(environment, cluster, is_alone=is_alone)
-        parsed = parse_pipeline(chosen).cluster
-        draft = complete_pipeline(
-            chosen, environment, self.read_cluster(parsed) if parsed else ClusterFacts(), self.notes
+    def _read_facts(self, pipeline: Pipeline) -> ClusterFacts:
+        own, syncing = (
+            self.read_cluster(place) if place and place.context else ClusterFacts()
+            for place in (pipeline.cluster, pipeline.sync_cluster)
         )
+        return own.with_sync_objects(syncing) if pipeline.sync_cluster else own
+
+    def _is_remote(self, fields: Object) -> bool:
+        return "cluster" in fields and place_of(fields["cluster"]) != self.home
+
+    def _draft_pipelines(self, environments: Sequence[layout.Environment]) -> list[Object]:
+        request = self.request
+        check_pipeline_names("--prometheus", request.prometheus, environments)
+        check_pipeline_names("--prometheus-label", request.prometheus_labels, environments)
+        check_pipeline_names("--sync-context", request.sync_clusters, environments)
+        assigned = assign_clusters(environments, request.clusters)
+        choices = [
+            (self._chosen_fields(found, assigned.get(found.name), is_alone=len(environments) == 1), found)
+            for found in environments
+        ]
+        self.home = request.home.choose(
+            [{**chosen, "name": found.name, "after": [*found.after]} for chosen, found in choices]
+        )
+        return [self._draft_pipeline(chosen, found) for chosen, found in choices]
+
+    def _draft_pipeline(self, chosen: Object, environment: layout.Environment) -> Object:
+        cluster = self._read_facts(parse_pipeline(chosen))
+        draft = complete_pipeline(chosen, environment, cluster, self.notes, is_remote=self._is_remote(chosen))
         given = self.request.prometheus_labels
         labels = {**given.get("", {}), **given.get(environment.name, {})}
         if labels and "metrics" not in draft:
             raise BadSettings(f"--prometheus-label: pipeline {environment.name} needs --prometheus")
+        for earlier in self.request.pipelines:  # a second run keeps them, even if it cannot ask Prometheus
+            metrics = earlier.metrics if earlier.name == environment.name else None
+            if metrics and not labels and metrics.url == text(at(draft, "metrics", "url")).rstrip("/"):
+                labels = dict(metrics.match_labels)
         return with_at(draft, ("metrics", "matchLabels"), labels) if labels else draft
 
     def _chosen_fields(
@@ -196,8 +225,14 @@ class _Planner:
             chosen["metrics"] = {"url": url}
         if not is_alone:
             chosen["output"] = {**mapping(chosen["output"]), "root": f"rollouts/{environment.name}"}
+        syncing = self.request.sync_clusters
         if cluster is not None:
-            return {**chosen, "cluster": cluster, **({"apply": True} if self.request.applies else {})}
+            chosen["cluster"] = cluster
+            if (tool_cluster := syncing.get(environment.name, syncing.get("", cluster))) != cluster:
+                chosen["syncCluster"] = tool_cluster
+            return {**chosen, "apply": True} if self.request.applies else chosen
+        if environment.name in syncing:
+            raise BadSettings(f"--sync-context: pipeline {environment.name} needs --context")
         if self.request.clusters:
             name = environment.name
             self.notes.assumed.append(
@@ -252,11 +287,12 @@ class _Planner:
 
     def _read_named_cluster(self) -> ClusterFacts:
         """Read the cluster that the user named without a pipeline, or that of the only existing pipeline."""
-        fields = self.request.clusters.get("")
-        cluster = parse_pipeline({**self.request.pipeline, "cluster": fields}).cluster if fields else None
         if self.request.extends and len(self.request.pipelines) == 1:
-            cluster = self.request.pipelines[0].cluster
-        return self.read_cluster(cluster) if cluster and cluster.context else ClusterFacts()
+            return self._read_facts(self.request.pipelines[0])
+        if "" not in self.request.clusters:
+            return ClusterFacts()
+        places = {"cluster": self.request.clusters[""], "syncCluster": self.request.sync_clusters.get("")}
+        return self._read_facts(parse_pipeline({**self.request.pipeline, **places}))
 
     def _explain_hand_over(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for transfer in review.transfers:
@@ -404,6 +440,7 @@ class _Planner:
             self.request.frontends,
             self.request.approves_once,
             ask_prometheus(pipeline.metrics, source, cluster, unproposed),
+            is_remote=self._is_remote(fields),
         )
         options = {
             key: [
@@ -482,6 +519,11 @@ class _Planner:
         for flag, is_set in flags.items():
             if is_set and not pipeline.observes:
                 raise BadSettings(f"{flag}: pipeline {pipeline.name} needs --context")
+        if self.request.automatic and pipeline.metrics is None:
+            self.notes.to_do.append(
+                f"Pipeline {pipeline.name} has no Prometheus, so errors and latency stop none of its "
+                f"automatic rollouts. Add --prometheus {pipeline.name}=URL."
+            )
 
     def _with_folder(self, fields: Object, folder: str) -> Object:
         if self.keeps_default_layout or not (self.request.has_checkout and self.request.writes_files):

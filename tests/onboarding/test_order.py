@@ -10,7 +10,8 @@ from gitops_rollout.onboarding.proposal.layout import Unit, group_environments
 from gitops_rollout.onboarding.proposal.order import order_production
 from gitops_rollout.onboarding.proposal.settings import Notes
 from tests.cli.shell import run
-from tests.onboarding.specs import overlays, serving
+from tests.onboarding.fleet import fleet
+from tests.onboarding.specs import overlays
 
 slow = pytest.mark.slow
 
@@ -22,10 +23,6 @@ def order(workloads_by_folder, first=""):
     ]
     ordered = order_production(group_environments(units, ()), first, (), (), Notes())
     return ", ".join("<".join((found.name, *found.after)) for found in ordered)
-
-
-def fleet(*names, **replicas):
-    return {f"envs/{name}/chat.yaml": serving(replicas=replicas.get(name[5:], 4)) for name in names}
 
 
 def after(user):

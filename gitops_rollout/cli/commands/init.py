@@ -44,6 +44,7 @@ from gitops_rollout.cli.selection import (
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import DiskTree
+from gitops_rollout.onboarding.proposal.home import HomeChoice
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 from gitops_rollout.onboarding.proposal.summary import _describe_left_out, summarize
@@ -106,6 +107,8 @@ def init(
     chart_login: options._ChartLogin = None,
     first: options.First = None,
     prometheus_label: options.PrometheusLabels = None,
+    sync_context: options.SyncContexts = None,
+    service_context: options.ServiceContext = None,
 ) -> None:
     """Write settings and propose a canary policy.
 
@@ -204,6 +207,10 @@ def init(
         first=first or "",
         prometheus=options.parse_prometheus(given.get("prometheus", ()), pipeline),
         prometheus_labels=options.parse_labels(prometheus_label or ()),
+        sync_clusters=options.parse_contexts(
+            "--sync-context", sync_context or (), options.absolute(kubeconfig)
+        ),
+        home=HomeChoice(service_context or ""),
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
@@ -215,10 +222,9 @@ def init(
         proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
     if writes_files and not dry_run:
         _require_workload(proposal, form)
-        if accept_downtime is None and form is OutputFormat.TEXT and _confirm_downtime(proposal):
+        if form is OutputFormat.TEXT and (answers := _ask_user(proposal, given)):
             init(
-                **given,
-                accept_downtime=True,
+                **(given | answers),
                 config=config,
                 form=form,
                 commit=commit,
@@ -249,12 +255,24 @@ def _select_given(parameters: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
+def _ask_user(proposal: Proposal, given: Mapping[str, Any]) -> dict[str, Any]:
+    """In a terminal, ask for the options that could not be worked out."""
+    answers: dict[str, Any] = {}
+    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+        return answers
+    for name in () if "prometheus_label" in given else proposal.unlabelled:
+        question = f"Clusters share a Prometheus. Which NAME=VALUE marks the series of {name}? (Enter skips)"
+        if label := typer.prompt(question, default="", show_default=False).strip():
+            answers.setdefault("prometheus_label", []).append(f"{name}={label}")
+    if not answers and "accept_downtime" not in given and _confirm_downtime(proposal):
+        answers["accept_downtime"] = True
+    return answers
+
+
 def _confirm_downtime(proposal: Proposal) -> bool:
-    """In a terminal, ask whether the workloads that lack a spare GPU may stop first."""
+    """Ask whether the workloads that lack a spare GPU may stop first."""
     names = [each.key.name for each in proposal.workloads if each.canary and each.canary.needs_downtime]
-    if not names or not (sys.stdin.isatty() and sys.stdout.isatty()):
-        return False
-    return typer.confirm(
+    return bool(names) and typer.confirm(
         f"No GPU is spare for a second copy of {first_few(names)}, so a rollout would wait for one.\n"
         "Stop the old revision first instead, with downtime while the new one loads?"
     )
@@ -316,6 +334,7 @@ def _add_missing(
         fetches_charts=fetch_charts,
         settings=settings,
         extends=True,
+        home=HomeChoice(chosen.get("service_context", "")),
     )
     options.check_combination(Request({}), commits=commit, is_dry_run=dry_run)
     tool = options.parse_sync(chosen.get("sync"))
@@ -348,10 +367,10 @@ def _deploy_existing(
     dry_run: bool,
 ) -> None:
     """Write the installation for the settings in `config`, and propose nothing else."""
-    if given.keys() - _DEPLOY_OPTIONS:
+    if given.keys() - _DEPLOY_OPTIONS - {"service_context"}:
         raise BadSettings(
-            f"{config} already exists, so --deploy takes only --image, --sync and --commit. "
-            "Edit the file, or delete it to choose the other options again"
+            f"{config} already exists, so --deploy takes only --image, --sync, --service-context and "
+            "--commit. Edit the file, or delete it to choose the other options again"
         )
     branch = load_settings(config).pipelines[0].source.branch
     settings, checkout = mapping(read_settings_document(config)), locate_checkout(None, Path.cwd())
@@ -359,9 +378,10 @@ def _deploy_existing(
         Request({}, has_checkout=checkout is not None), commits=commit, is_dry_run=dry_run
     )
     files = SourceFiles(DiskTree(checkout.root), "", limits=load_limits(config)) if checkout else None
-    proposal, deployment = add_deployment(target, Proposal(settings), checkout, files)
     earlier = load_run(checkout, config)
     run = replace(earlier, options=earlier.combine(given))
+    home = HomeChoice(run.options.get("service_context", ""))
+    proposal, deployment = add_deployment(replace(target, home=home), Proposal(settings), checkout, files)
     if run.is_unedited(config):
         run = replace(run, settings=proposal.settings)
     elif proposal.settings != settings:

@@ -19,15 +19,17 @@ from gitops_rollout.onboarding.deploy.installation import (
     Installation,
     build_installation,
 )
-from gitops_rollout.onboarding.deploy.service import NAMESPACE
+from gitops_rollout.onboarding.deploy.service import NAMESPACE, SETTINGS_FILE
 from gitops_rollout.onboarding.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import ReadCluster
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.home import HomeChoice
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import Proposal
 from gitops_rollout.onboarding.repository import Checkout
 from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.pipeline.settings_file import read_settings_document
 
 _IMAGE = re.compile(r"([\w.-]+(:\d+)?/)?[a-z0-9][a-z0-9._/-]*(:\w[\w.-]*)?(@sha256:[0-9a-f]{64})?", re.ASCII)
 
@@ -43,6 +45,12 @@ class Target:
         default_factory=lambda: cache(partial(read_cluster, more_kinds=LISTED_KINDS))
     )
     """Reads each cluster once, for both the proposal and the installation."""
+    home: HomeChoice = field(default_factory=HomeChoice)
+
+    def read_pod_settings(self) -> Object:
+        """Return the settings that an earlier run has written for the service's pod, if any."""
+        file = self.folder / SETTINGS_FILE
+        return mapping(read_settings_document(file)) if file.is_file() else {}
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,14 +28,17 @@ _PATH_OPTIONS = ("password_file", "ca_file", "kubeconfig", "key_file", "deploy")
 _REPLACES = {
     "automatic": ("approve_once",),
     "approve_once": ("automatic",),
-    "apply": ("sync",),
+    "apply": ("sync", "sync_context"),
     "sync": ("apply",),
+    "sync_context": ("apply",),
     "github_app": ("password_file",),
     "password_file": ("github_app", "key_file"),
 }
 """The earlier options that an option cancels, because they exclude each other."""
 _PIPELINE_OF: dict[str, Callable[[str], str]] = {
-    "context": lambda entry: entry.partition("=")[0] if "=" in entry else "",
+    **dict.fromkeys(
+        ("context", "sync_context"), lambda entry: entry.partition("=")[0] if "=" in entry else ""
+    ),
     "prometheus": lambda entry: split_prometheus(entry)[0],
     "prometheus_label": lambda entry: split_label(entry)[0],
 }

@@ -77,6 +77,19 @@ Contexts = Annotated[
         "--context", "[PIPELINE=]NAME", _CLUSTER, "Kubeconfig context to inspect and observe; may be repeated"
     ),
 ]
+SyncContexts = Annotated[
+    list[str] | None,
+    _option("--sync-context", "[PIPELINE=]NAME", _CLUSTER, "Context of a central Argo CD or Flux"),
+]
+ServiceContext = Annotated[
+    str | None,
+    _option(
+        "--service-context",
+        "NAME",
+        _DEPLOY,
+        "Context to run the service in (default: the sync tool's, or the first in production)",
+    ),
+]
 Kubeconfig = Annotated[
     Path | None,
     _option("--kubeconfig", "FILE", _CLUSTER, "Kubeconfig; alone, it selects its current context"),
@@ -236,11 +249,15 @@ def parse_paths(paths: Sequence[str], checkout: Checkout | None) -> tuple[str, .
 def parse_clusters(contexts: Sequence[str], kubeconfig: str | None) -> dict[str, Object]:
     if kubeconfig and not contexts:
         contexts = [f"={current_context(kubeconfig)}"]
+    return parse_contexts("--context", contexts, kubeconfig)
+
+
+def parse_contexts(flag: str, contexts: Sequence[str], kubeconfig: str | None) -> dict[str, Object]:
     clusters: dict[str, Object] = {}
     for argument in contexts:
         pipeline, name = argument.split("=", 1) if "=" in argument else ("", argument)
         if pipeline in clusters or not name:
-            raise BadSettings("--context: name one context, or one PIPELINE=CONTEXT for each pipeline")
+            raise BadSettings(f"{flag}: name one context, or one PIPELINE=CONTEXT for each pipeline")
         clusters[pipeline] = {"context": name, **({"kubeconfig": kubeconfig} if kubeconfig else {})}
     return clusters
 
@@ -292,23 +309,26 @@ def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> N
         raise BadSettings("--commit cannot be combined with --dry-run")
     if commits and not request.has_checkout:
         raise BadSettings("--commit needs a checkout of the source; run init in one")
+    if request.applies and request.sync_clusters:
+        raise BadSettings("--sync-context cannot be combined with --apply, which needs no sync tool")
     if request.approves_once and (request.automatic or not request.proposes_policies):
         raise BadSettings("--approve-once cannot be combined with --automatic or --no-policy")
     for flag, is_set in (
         ("--automatic", request.automatic),
         ("--approve-once", request.approves_once),
         ("--apply", request.applies),
+        ("--sync-context", bool(request.sync_clusters)),
     ):
         if is_set and not request.clusters:
             raise BadSettings(f"{flag} needs a cluster; add --context")
-    if not request.proposes_policies and (request.automatic or request.gateway != GatewayChoice()):
-        raise BadSettings("--no-policy cannot be combined with --automatic, --gateway or --hostname")
-    if not request.proposes_policies and request.frontends:
-        raise BadSettings("--no-policy cannot be combined with --frontend")
-    if not request.proposes_policies and request.spare_gpus is not None:
-        raise BadSettings("--no-policy cannot be combined with --spare-gpus")
-    if not request.proposes_policies and request.accepts_downtime:
-        raise BadSettings("--no-policy cannot be combined with --accept-downtime")
+    for flag, is_set in (
+        ("--automatic, --gateway or --hostname", request.automatic or request.gateway != GatewayChoice()),
+        ("--frontend", bool(request.frontends)),
+        ("--spare-gpus", request.spare_gpus is not None),
+        ("--accept-downtime", request.accepts_downtime),
+    ):
+        if is_set and not request.proposes_policies:
+            raise BadSettings(f"--no-policy cannot be combined with {flag}")
 
 
 _OPTION_BY_SETTING = {

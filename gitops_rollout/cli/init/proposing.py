@@ -15,6 +15,7 @@ from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import propose
+from gitops_rollout.onboarding.proposal.home import list_installed
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.repository import Checkout, OpenedSource
 from gitops_rollout.onboarding.source_warnings import with_warnings
@@ -37,9 +38,12 @@ class Proposer:
         if opened.tree is None and not request.names_output:
             cause = opened.error or f"it has no branch {opened.branch}"
             raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
+        if self.target is not None:
+            installed = list_installed(self.target.read_pod_settings(), request.settings)
+            request = replace(request, home=replace(request.home, installed=installed))
         proposal, files = self._propose(request, opened)
         proposal = with_warnings(proposal, files) if files else proposal
-        result, deployment = self._deploy(proposal, files)
+        result, deployment = self._deploy(request, proposal, files)
         generated = result.settings
         if request.extends and not self.earlier.is_unedited(self.config):
             if edits := _list_edits(request.settings, request.settings, generated):
@@ -48,7 +52,7 @@ class Proposer:
         elif self.config in self.earlier.list_edited():
             present = mapping(read_settings_document(self.config))
             self.earlier.check_edited_settings(self.config, present, generated)
-            result, deployment = self._deploy(replace(proposal, settings=present), files)
+            result, deployment = self._deploy(request, replace(proposal, settings=present), files)
         return (
             replace(result, files={**self._read_uncommitted(request), **result.files}),
             deployment,
@@ -68,10 +72,12 @@ class Proposer:
         root = self.checkout.root
         return {path: (root / path).read_text(encoding="utf-8") for path in list_uncommitted(root, paths)}
 
-    def _deploy(self, proposal: Proposal, files: SourceFiles | None) -> tuple[Proposal, Deployment | None]:
-        return (
-            add_deployment(self.target, proposal, self.checkout, files) if self.target else (proposal, None)
-        )
+    def _deploy(
+        self, request: Request, proposal: Proposal, files: SourceFiles | None
+    ) -> tuple[Proposal, Deployment | None]:
+        if self.target is None:
+            return proposal, None
+        return add_deployment(replace(self.target, home=request.home), proposal, self.checkout, files)
 
     def _propose(self, request: Request, opened: OpenedSource) -> tuple[Proposal, SourceFiles | None]:
         source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}

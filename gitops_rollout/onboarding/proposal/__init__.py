@@ -4,7 +4,8 @@ Start with `result`, which defines the request and the proposal, and then `canar
 that could suit a workload. `cluster_facts` interprets the cluster's objects. No I/O.
 
 - Pipelines: `layout` groups folders, `relations` tells them from those of other applications, and `settings`
-  fills in the settings. `order` chooses the first production cluster. `charts` proposes ChartReleases.
+  fills in the settings. `order` chooses the first production cluster, and `home` the service's.
+  `cluster_labels` finds each cluster's series in a shared Prometheus. `charts` proposes ChartReleases.
 - Size: `steps` chooses the steps, and `capacity` limits them to the room that `free_gpus` finds.
 - Traffic: `routes` finds a route, and `service_routes` a Service that can act as one. `frontend`,
   `server_ports` and `pickers` choose its component, port and endpoint picker.

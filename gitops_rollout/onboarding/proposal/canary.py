@@ -48,6 +48,10 @@ from gitops_rollout.traffic.pools import NoPool, build_pool
 
 _BLOCKING_WARNINGS = ("STEPS_NOT_KEPT", "STEPS_CAPPED", "CHECK_INEFFECTIVE", "POOL_UNSERVABLE")
 _NEEDS_APPROVAL = "Without checks, its gates still need your approval."
+_NO_REMOTE_PROBE = (
+    "No probe: its API key cannot pass the API server, and the service runs in another cluster. If it can "
+    "reach these pods directly, add the check `preset: probe` and cluster.probeKeys."
+)
 _FALLBACK_REMEDY = re.compile(r"[;,.] (or )?write `?strategy: Whole`?\.?$", re.IGNORECASE)
 
 
@@ -64,6 +68,8 @@ class Capabilities:
     approves_once: bool = False
     exported: Mapping[WorkloadKey, Sequence[Engine]] = field(default_factory=dict, compare=False)
     """The engines whose metrics Prometheus has, for the workloads about which it could be asked."""
+    is_remote: bool = False
+    """Whether the service runs in another cluster, and so reaches pods only through the API server."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,6 +190,8 @@ def _advise_on_opt_in(canary: Canary, capabilities: Capabilities) -> Iterator[st
 
 def _with_probe(option: Canary, spec: Spec, capabilities: Capabilities) -> Canary:
     """Add the probe. With the health checks, it suffices for gates without approval."""
+    if capabilities.is_remote and probe.needs_key(spec):
+        return replace(option, notes=(*option.notes, _NO_REMOTE_PROBE))
     notes = [note for note in option.notes if note != _NEEDS_APPROVAL]
     if option.checks is None:
         notes.append("Only the probe and the pods' health can stop a bad revision.")

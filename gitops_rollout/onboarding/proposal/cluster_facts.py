@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
@@ -11,6 +11,7 @@ from gitops_rollout.cluster.observe.room import nodes
 from gitops_rollout.kinds.registry import KINDS, kind_of, known_kinds
 from gitops_rollout.passthrough.attachments.findings import LivePolicies
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source.lint.manifests.sync_objects import is_sync_tool_object
 from gitops_rollout.source.model_servers import find_server
 
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
@@ -32,7 +33,12 @@ class ClusterFacts:
     """The kinds that were listed, even if there is no object of them."""
     policies: LivePolicies | None = None
     optional: Mapping[str, tuple[Object, ...]] = field(default_factory=dict)
-    """Nodes, pods, quotas, queues, node autoscalers and volume claims by kind, as far as they may be read."""
+    """Nodes, pods, quotas, queues and other objects by kind, as far as they may be read."""
+
+    def with_sync_objects(self, other: "ClusterFacts") -> "ClusterFacts":
+        """Take the objects of Flux and Argo CD from the cluster in which they run."""
+        own = (value for value in self.objects if not is_sync_tool_object(value))
+        return replace(self, objects=(*own, *filter(is_sync_tool_object, other.objects)))
 
     def optional_in(self, kind: str, namespace: str) -> dict[str, Object]:
         """Return a namespace's objects of an optional kind, by name."""

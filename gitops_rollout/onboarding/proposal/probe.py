@@ -30,12 +30,16 @@ def can_answer_probe(finder: RouteFinder, spec: Spec) -> bool:
     )
 
 
+def needs_key(spec: Spec) -> bool:
+    return _API_KEY.search(json.dumps(spec.text)) is not None
+
+
 def advise_on_key(spec: Spec) -> tuple[str, ...]:
     """Return a note if the engine asks for an API key."""
     note = (
         "Its engine has an API key. Name the key's file under cluster.probeKeys, or the probe holds rollouts."
     )
-    return (note,) if _API_KEY.search(json.dumps(spec.text)) else ()
+    return (note,) if needs_key(spec) else ()
 
 
 def advise_on_adapters(spec: Spec) -> tuple[str, ...]:

@@ -9,6 +9,7 @@ from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.onboarding.proposal.canary import Canary
+from gitops_rollout.onboarding.proposal.home import HomeChoice
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
 
 
@@ -49,6 +50,9 @@ class Request:
     """The URL by pipeline, with "" as in `clusters`."""
     prometheus_labels: Mapping[str, Object] = field(default_factory=dict)
     """The setting `metrics.matchLabels` by pipeline, with "" as in `clusters`."""
+    sync_clusters: Mapping[str, Object] = field(default_factory=dict)
+    """The setting `syncCluster` by pipeline, with "" as in `clusters`."""
+    home: HomeChoice = field(default_factory=HomeChoice)
 
     @property
     def pipelines(self) -> Sequence[Pipeline]:
@@ -138,6 +142,8 @@ class Proposal:
     left_out: tuple[LeftOut, ...] = ()
     probed_ports: Mapping[str, Set[tuple[str, int]]] = field(default_factory=dict)
     """The namespaces and pod ports that probes call, by pipeline."""
+    unlabelled: tuple[str, ...] = ()
+    """The pipelines whose series in a shared Prometheus were not found."""
 
     def to_json(self) -> Object:
         """Describe it for `init -o json`, without the settings."""

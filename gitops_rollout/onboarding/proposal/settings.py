@@ -54,9 +54,12 @@ def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, 
 
 
 def complete_pipeline(
-    chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes
+    chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes, *, is_remote: bool = False
 ) -> Object:
-    """Return the settings of one pipeline. `chosen` has the fields that the user has decided."""
+    """Return the settings of one pipeline. `chosen` has the fields that the user has decided.
+
+    `is_remote` says that the service will run in another cluster.
+    """
     pipeline: Object = {"name": environment.name, **chosen}
     pipeline["source"] = {**mapping(chosen["source"]), "paths": [path or "." for path in environment.paths]}
     if environment.after:
@@ -80,7 +83,8 @@ def complete_pipeline(
     if cluster.crds:
         missing = [kind.kind for kind in kinds if kind.observed.definition not in ("", *cluster.crds)]
         notes.to_do += [f"Install the CRD and controller of {kind}." for kind in missing]
-    return pipeline | _namespace(chosen, environment, cluster, notes) | _metrics(chosen, cluster, notes)
+    pipeline |= _namespace(chosen, environment, cluster, notes)
+    return pipeline | _metrics(pipeline, cluster, notes, is_remote=is_remote)
 
 
 def _namespace(chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes) -> Object:
@@ -95,8 +99,14 @@ def _namespace(chosen: Object, environment: Environment, cluster: ClusterFacts, 
     return {"defaultNamespace": "default"}
 
 
-def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes) -> Object:
+def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes, *, is_remote: bool) -> Object:
     urls = [] if "metrics" in chosen else cluster.prometheus_urls
+    if urls and is_remote:
+        notes.to_do.append(
+            f"The service runs in another cluster than {chosen['name']}, so it cannot use {urls[0]} there. "
+            f"Name an address that it can reach, with --prometheus {chosen['name']}=URL."
+        )
+        return {}
     if len(urls) == 1:
         notes.found.append(f"Prometheus is at {urls[0]}. From outside the cluster, use --prometheus.")
         return {"metrics": {"url": urls[0]}}

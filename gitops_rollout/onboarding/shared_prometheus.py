@@ -1,0 +1,78 @@
+"""Give each pipeline the labels of its own series, if several clusters share a Prometheus."""
+
+from collections.abc import Callable, Mapping, Sequence, Set
+
+from gitops_rollout.api.json_values import Object, with_at
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.onboarding.live_metrics import list_series
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.cluster_labels import USUAL_LABELS, Member, find_cluster_label
+from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE, Notes
+
+
+def find_labels(
+    pipelines: Sequence[Pipeline],
+    workloads: Mapping[str, Set[WorkloadKey]],
+    read_cluster: Callable[[Pipeline], ClusterFacts],
+    notes: Notes,
+) -> dict[str, Object]:
+    """Return `matchLabels` for each pipeline that needs and lacks them; empty where they are unknown."""
+    found: dict[str, Object] = {}
+    by_server: dict[object, list[Pipeline]] = {}
+    for pipeline in pipelines:
+        if pipeline.metrics:
+            by_server.setdefault((pipeline.metrics.url, pipeline.metrics.headers), []).append(pipeline)
+    for sharing in by_server.values():
+        lacking = [pipeline for pipeline in sharing if pipeline.metrics and not pipeline.metrics.match_labels]
+        keys = [key for pipeline in sharing for key in workloads.get(pipeline.name, ())]
+        contexts = {pipeline.cluster.context for pipeline in sharing if pipeline.cluster}
+        if not lacking or not lacking[0].metrics or (len(contexts) < 2 and len(set(keys)) == len(keys)):
+            continue
+        namespaces = {key.namespace for key in keys} | {pipeline.default_namespace for pipeline in sharing}
+        series = list_series(lacking[0].metrics, namespaces - {NO_NAMESPACE}, USUAL_LABELS)
+        clusters: dict[str, list[Pipeline]] = {}
+        for pipeline in sharing:
+            clusters.setdefault((pipeline.cluster and pipeline.cluster.context) or pipeline.name, []).append(
+                pipeline
+            )
+        members = [
+            Member((context, *(pipeline.name for pipeline in own)), read_cluster(own[0]))
+            for context, own in clusters.items()
+        ]
+        label, values = find_cluster_label(series or (), members)
+        for own, value in zip(clusters.values(), values, strict=True):
+            found |= {
+                pipeline.name: {label: value} if value else {} for pipeline in own if pipeline in lacking
+            }
+        if unknown := [pipeline.name for pipeline in lacking if not found[pipeline.name]]:
+            notes.to_do.append(_ask_for_labels(unknown, series))
+    return found
+
+
+def add_labels(draft: Object, labels: Object, notes: Notes, *, may_edit: bool) -> Object:
+    """Return a pipeline's settings with the labels that were found, or else tell the user to add them."""
+    for label, value in labels.items():
+        name = draft["name"]
+        if may_edit:
+            notes.assumed.append(f"In the shared Prometheus, the series of {name} have {label}={value}.")
+            return with_at(draft, ("metrics", "matchLabels"), labels)
+        notes.to_do.append(
+            f"Pipeline {name} shares a Prometheus. Add --prometheus-label {name}={label}={value}, or set its "
+            "metrics.matchLabels."
+        )
+    return draft
+
+
+def _ask_for_labels(names: Sequence[str], series: Sequence[Mapping[str, str]] | None) -> str:
+    label = next((name for name in USUAL_LABELS if any(name in labels for labels in series or ())), "")
+    if values := sorted({labels[label] for labels in series or () if label in labels}):
+        cause = f"Its label {label} has the values {first_few(values, 10)}"
+    else:
+        cause = "It could not be asked" if series is None else "No label of its series names a cluster"
+    options = " ".join(f"--prometheus-label {name}={label or 'cluster'}=VALUE" for name in names)
+    return (
+        f"Several clusters share a Prometheus, so checks cannot tell their pods apart. {cause}. Run init "
+        f"again with {options}, or give each its own with --prometheus PIPELINE=URL."
+    )
