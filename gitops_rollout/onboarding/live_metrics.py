@@ -72,7 +72,10 @@ def list_series(
     return None
 
 
+def is_service_address(url: str) -> bool:
+    return (urlsplit(url).hostname or "").endswith((".svc", ".svc.cluster.local"))
+
+
 def _is_out_of_reach(url: str) -> bool:
     """A Service's name has no meaning outside its cluster."""
-    host = urlsplit(url).hostname or ""
-    return host.endswith((".svc", ".svc.cluster.local")) and "KUBERNETES_SERVICE_HOST" not in os.environ
+    return is_service_address(url) and "KUBERNETES_SERVICE_HOST" not in os.environ

@@ -39,9 +39,10 @@ from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.passthrough.sync_review import SyncReview, list_carried
+from gitops_rollout.passthrough.sync_review import SyncReview, find_destination, list_carried
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.model_servers import list_servers
 from gitops_rollout.source.parsed_source import Source
@@ -105,11 +106,11 @@ class _Planner:
         self.workloads_of_all = frozenset(key for found in environments for key in found.workloads)
         if request.extends:
             drafts = add_folders(request, found_environments, self.notes)
-            self.home = request.home.choose(drafts)
+            self.home = request.home.choose(drafts, self._read_place)
         else:
             drafts = self._draft_pipelines(environments)
         if request.home.wanted:  # a misspelt context must not pass for a further cluster
-            self._read_facts(parse_pipeline({**request.pipeline, "cluster": self.home}))
+            self._read_place(self.home)
         self.notes.assumed += describe_home(self.home, drafts)
         parsed = [parse_pipeline(draft) for draft in drafts]
         workloads = {found.name: found.workloads for found in environments}
@@ -180,6 +181,11 @@ class _Planner:
         )
         return own.with_sync_objects(syncing) if pipeline.sync_cluster else own
 
+    def _read_place(self, place: Object) -> ClusterFacts:
+        return self._read_facts(
+            parse_pipeline({**self.request.pipeline, "cluster": place, "syncCluster": None})
+        )
+
     def _is_remote(self, fields: Object) -> bool:
         return "cluster" in fields and place_of(fields["cluster"]) != self.home
 
@@ -194,7 +200,8 @@ class _Planner:
             for found in environments
         ]
         self.home = request.home.choose(
-            [{**chosen, "name": found.name, "after": [*found.after]} for chosen, found in choices]
+            [{**chosen, "name": found.name, "after": [*found.after]} for chosen, found in choices],
+            self._read_place,
         )
         return [self._draft_pipeline(chosen, found) for chosen, found in choices]
 
@@ -306,6 +313,16 @@ class _Planner:
             self._explain_carried(review, cluster)
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
+        for owner in review.deployers:
+            if (destination := find_destination(owner)).fields:
+                self.notes.found.append(
+                    f"{owner['kind']}/{name_of(owner)} deploys to another cluster. The output's sync objects "
+                    f"need its {destination}, which --deploy copies."
+                )
+                if review.pipeline.sync_cluster is None:
+                    self.notes.to_do.append(
+                        "Name the workloads' cluster with --context, and the sync tool's with --sync-context."
+                    )
         kinds = ("Kustomization", "Application")
         copied = [
             owner
@@ -313,7 +330,8 @@ class _Planner:
             for owner in find_predecessors(kind, review.pipeline, cluster, review.source)
         ]
         for owner in (*copied, *(transfer.owner for transfer in review.transfers)):
-            fields = ", ".join(field.path for field in list_carried(owner))
+            carried = [field.path for field in list_carried(owner)]
+            fields = ", ".join(path for path in carried if path not in DESTINATION_FIELDS)
             if not fields or syncs_output(owner):
                 continue
             subject = f"the {fields} of {owner['kind']}/{name_of(owner)}"

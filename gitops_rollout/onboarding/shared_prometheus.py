@@ -8,7 +8,12 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.onboarding.live_metrics import list_series
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.onboarding.proposal.cluster_labels import USUAL_LABELS, Member, find_cluster_label
+from gitops_rollout.onboarding.proposal.cluster_labels import (
+    USUAL_LABELS,
+    Member,
+    find_cluster_label,
+    list_external_labels,
+)
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE, Notes
 
 
@@ -41,7 +46,9 @@ def find_labels(
             Member((context, *(pipeline.name for pipeline in own)), read_cluster(own[0]))
             for context, own in clusters.items()
         ]
-        label, values = find_cluster_label(series or (), members)
+        label, values = find_cluster_label(
+            list_external_labels(members) if series is None else series, members
+        )
         for own, value in zip(clusters.values(), values, strict=True):
             found |= {
                 pipeline.name: {label: value} if value else {} for pipeline in own if pipeline in lacking

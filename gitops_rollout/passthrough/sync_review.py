@@ -3,8 +3,10 @@
 `init`, `validate`, `adopt` and `doctor` all show this result.
 """
 
+import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from dataclasses import field as dataclass_field
 from fnmatch import fnmatchcase
 from functools import cached_property
 
@@ -22,6 +24,7 @@ from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.semantics.flux_variables import has_expressions
 from gitops_rollout.source.lint.manifests.sync_fields import (
     _RENDERED_FIELDS,
+    DESTINATION_FIELDS,
     Scope,
     SyncField,
     Treatment,
@@ -45,6 +48,7 @@ class SyncHold:
     origin: ObjectKey
     field: str
     remedy: str
+    can_accept: bool = True
 
     @property
     def id(self) -> str:
@@ -55,6 +59,19 @@ class SyncHold:
         origin = self.origin
         line = f"{origin.kind}/{origin.name} -n {origin.namespace}, {self.field}: {self.remedy}."
         return "".join(letter if letter.isprintable() else "?" for letter in line)
+
+
+@dataclass(frozen=True, slots=True)
+class Destination:
+    """The cluster that a sync object deploys to. The default stands for the tool's own."""
+
+    fields: Object = dataclass_field(default_factory=dict)
+    """By path below `spec`."""
+    namespace: str = ""
+    """The namespace in which Flux looks up the kubeconfig."""
+
+    def __str__(self) -> str:
+        return ", ".join(f"`{path}: {json.dumps(value)}`" for path, value in self.fields.items())
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +111,7 @@ class SyncReview:
         for field in list_carried(owner):
             if field.path in _ACCESS_FIELDS and (remedy := self._check_access(owner, field)):
                 holds.append(SyncHold(key_of(owner), field.path, remedy))
+        holds += self._check_cluster(owner)
         holds += self._check_project(owner)
         if not transfer.is_shared:
             holds += self.find_dependants(owner)
@@ -175,6 +193,39 @@ class SyncReview:
             )
         return ""
 
+    @cached_property
+    def deployers(self) -> list[Object]:
+        """The owners that choose the objects' cluster. Not so one that only creates a remote HelmRelease."""
+        owners = [transfer.owner for transfer in self.transfers]
+        origins = {key: origin for key, origin in self.source.rendered_origins.items() if origin.objects}
+        releases = [owner for owner in owners if owner["kind"] == "HelmRelease"] or [
+            self._manifests[key] for key in origins if key.kind == "HelmRelease"
+        ]
+        if not any(at(release, "spec", "kubeConfig") for release in releases):
+            return owners
+        plain = set(map(key_of_workload, self.source.specs.values()))
+        plain.difference_update(*(origin.objects for origin in origins.values()))
+        return [*releases, *(transfer.owner for transfer in self.transfers if transfer.objects & plain)]
+
+    def _check_cluster(self, owner: Object) -> Iterator[SyncHold]:
+        """Hold unless the output goes to the owner's cluster. Anything else starts the models elsewhere."""
+        if self.pipeline.apply or owner not in self.deployers:
+            return
+        own = find_destination(owner)
+        # The Kustomization of `_flux` only creates the others, beside Flux.
+        successors = [
+            value for value in self.successors if not text(at(value, "spec", "path")).endswith("/_flux")
+        ]
+        for others, remedy in (
+            (self.deployers, "Give each cluster a folder and a pipeline of its own"),
+            (successors, "Write the output's sync objects again, with `init --deploy`"),
+        ):
+            if names := [key_of(value).name for value in others if find_destination(value) != own]:
+                cause = f"it deploys to another cluster than {first_few(names)}"
+                path = next(iter(own.fields), "destination")
+                yield SyncHold(key_of(owner), path, f"{cause}. {remedy}", can_accept=False)
+                return
+
     def find_dependants(self, owner: Object) -> Iterator[SyncHold]:
         """Yield a hold for each reference that breaks when the owner is stopped."""
         key = key_of(owner)
@@ -237,6 +288,13 @@ class SyncReview:
 def list_carried(owner: Object) -> list[SyncField]:
     """Return the fields of an old owner that the output's sync objects need too."""
     return [field for field in classify_fields(owner, Scope()) if field.rule.treatment is Treatment.CARRIED]
+
+
+def find_destination(syncer: Object) -> Destination:
+    fields = {field.path: field.value for field in list_carried(syncer) if field.path in DESTINATION_FIELDS}
+    if "destination.name" in fields:  # Argo CD refuses both, but may add the server that it has looked up
+        fields.pop("destination.server", None)
+    return Destination(fields, key_of(syncer).namespace if "kubeConfig" in fields else "")
 
 
 def key_of_workload(spec: Spec) -> ObjectKey:

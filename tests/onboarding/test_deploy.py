@@ -152,7 +152,7 @@ def test_argocd_gets_the_url_project_and_root_of_each_pipeline(tmp_path):
         {**PIPELINE, "name": name, "output": {**PIPELINE["output"], "root": f"rollouts/{name}"}} | changes
         for name, changes in (("staging", {}), ("production", {"cluster": {"context": "other"}}))
     ]
-    installation, objects = install(tmp_path, pipelines, SyncTool.ARGOCD, cluster)
+    installation, objects = install(tmp_path, pipelines, SyncTool.ARGOCD, cluster, home=PIPELINE["cluster"])
     workloads = objects["ApplicationSet", "staging.gitops-rollout-workloads"]
     (generator,), template = workloads["spec"]["generators"], workloads["spec"]["template"]
     assert (workloads["metadata"]["namespace"], template["spec"]["project"]) == ("cd", "llm")
@@ -163,7 +163,8 @@ def test_argocd_gets_the_url_project_and_root_of_each_pipeline(tmp_path):
     assert not any(name.startswith("production") for _, name in objects)
     assert "rollouts/production/*/*/capacity" in installation.files["sync-production.yaml"]
     assert pod_settings(objects)["pipelines"][1]["cluster"]["kubeconfig"] == f"{SECRETS}/kubeconfig"
-    assert any("sync-production.yaml" in line for line in installation.notes.to_do)
+    (remote,) = installation.remotes
+    assert (remote.kubectl, remote.sync_files) == ("kubectl --context=other", ("sync-production.yaml",))
 
 
 def test_monitors_get_the_labels_that_prometheus_selects(tmp_path):

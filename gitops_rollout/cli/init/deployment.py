@@ -8,6 +8,7 @@ from functools import cache, partial
 from pathlib import Path
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
 from gitops_rollout.api.settings.locations import repository_id, same_repository
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
@@ -19,12 +20,13 @@ from gitops_rollout.onboarding.deploy.installation import (
     Installation,
     build_installation,
 )
+from gitops_rollout.onboarding.deploy.remote_access import KUBECONFIG_SCRIPT
 from gitops_rollout.onboarding.deploy.service import NAMESPACE, SETTINGS_FILE
 from gitops_rollout.onboarding.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import ReadCluster
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.onboarding.proposal.home import HomeChoice
+from gitops_rollout.onboarding.proposal.home import HomeChoice, describe_home
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import Proposal
 from gitops_rollout.onboarding.repository import Checkout
@@ -46,6 +48,11 @@ class Target:
     )
     """Reads each cluster once, for both the proposal and the installation."""
     home: HomeChoice = field(default_factory=HomeChoice)
+
+    def read_place(self, place: Object) -> ClusterFacts:
+        if "context" not in place:
+            return ClusterFacts()
+        return self.read_cluster(cluster_settings(ClusterModel.model_validate(place)))
 
     def read_pod_settings(self) -> Object:
         """Return the settings that an earlier run has written for the service's pod, if any."""
@@ -75,9 +82,16 @@ class Deployment:
             yield f"sh {shlex.quote(str(self.folder / script))}  # needs ADMIN_TOKEN"
 
     def cluster_commands(self) -> Iterator[str]:
-        kubectl = self.installation.kubectl
-        # First, because an ApplicationSet that cannot read Git waits minutes before it tries again.
+        kubectl, remotes = self.installation.kubectl, self.installation.remotes
+        for remote in remotes:
+            yield f"{remote.kubectl} apply -k {shlex.quote(str(self.folder / remote.folder))}"
+        if remotes:
+            yield f"sh {shlex.quote(str(self.folder / KUBECONFIG_SCRIPT))}  # do not commit its output"
+        # Before the sync objects: an ApplicationSet that cannot read Git waits minutes before it tries again.
         yield f"sh {shlex.quote(str(self.folder / SECRETS_SCRIPT))}"
+        for remote in remotes:
+            for name in remote.sync_files:
+                yield f"{remote.kubectl} apply -f {shlex.quote(str(self.folder / name))}"
         yield f"{kubectl} apply -k {shlex.quote(str(self.folder))}"
         yield f"{kubectl} -n {NAMESPACE} exec deploy/gitops-rollout -- gitops-rollout doctor"
 
@@ -122,25 +136,34 @@ def add_deployment(
     pipelines = read_settings(proposal.settings).pipelines
     for pipeline in pipelines:
         _check_folder(target.folder, pipeline, checkout)
-    home = next((pipeline.cluster for pipeline in pipelines if pipeline.cluster is not None), None)
-    cluster = target.read_cluster(home) if home is not None and home.context else ClusterFacts()
+    written = sequence(proposal.settings["pipelines"])
+    home = target.home.choose(written, target.read_place)
     tool, synced = target.tool, [pipeline for pipeline in pipelines if not pipeline.apply]
     found = []
     if tool is not None and not synced:
         raise BadSettings("--sync: the settings have `apply: true`, so the service applies the output itself")
-    if tool is None and synced and (tool := detect_sync_tool(cluster, synced[0].source.url)):
-        found.append(f"The cluster has {tool.display_name}, which will apply the output.")
+    if tool is None and synced:
+        place = HomeChoice().choose([fields for fields in written if not at(fields, "apply")]) or home
+        if tool := detect_sync_tool(target.read_place(place), synced[0].source.url):
+            found.append(f"The cluster has {tool.display_name}, which will apply the output.")
     settings = _listing_folders_for_flux(proposal.settings) if tool is SyncTool.FLUX else proposal.settings
     source = source.with_files(proposal.files) if source else None
     installation = build_installation(
-        settings, target.image, tool, cluster, proposal.probed_ports, source=source
+        settings,
+        target.image,
+        tool,
+        target.read_place(home),
+        proposal.probed_ports,
+        source=source,
+        home=home,
+        read_place=target.read_place,
     )
     notes = installation.notes
     extended = replace(
         proposal,
         settings=settings,
         found=tuple(dict.fromkeys((*proposal.found, *found, *notes.found))),
-        assumed=tuple(dict.fromkeys((*proposal.assumed, *notes.assumed))),
+        assumed=tuple(dict.fromkeys((*proposal.assumed, *describe_home(home, written), *notes.assumed))),
         to_do=tuple(dict.fromkeys((*proposal.to_do, *notes.to_do))),
     )
     return extended, Deployment(target.folder, installation)

@@ -1,4 +1,4 @@
-"""Generate the folder of `init --deploy`: the service, its sync objects and two setup scripts.
+"""Generate the folder of `init --deploy`: the service, its sync objects and setup scripts.
 
 Start with `installation`. The manifests come from the project's `deploy/` and `manifests/` folders, which
 `shipped` reads from a bundled copy.
@@ -6,6 +6,8 @@ Start with `installation`. The manifests come from the project's `deploy/` and `
 - The service: `service` writes its overlay, `pod_settings` its settings, and `secrets_script` the script for
   its Secrets. `applied_kinds` fits its role to the source.
 - Flux and Argo CD: `sync` builds their objects, and `carried` copies settings from the old ones.
+  `destination` finds the cluster that they deploy to.
+- Other clusters: `remote_access` writes the service's account there, and the script for its kubeconfig.
 - Scraping: `monitors` fits the PodMonitors to the pods in `scrape_targets`. `source_objects` adds the objects
   that are not yet in the cluster.
 """

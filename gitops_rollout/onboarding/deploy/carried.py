@@ -12,9 +12,10 @@ from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.output.render.flux import PART_LABEL
 from gitops_rollout.passthrough.post_build import PARTS, merge_post_builds
-from gitops_rollout.passthrough.sync_review import list_carried
+from gitops_rollout.passthrough.sync_review import Destination, list_carried
 from gitops_rollout.semantics.flux_variables import OPEN_VARIABLES
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
+from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
@@ -23,9 +24,10 @@ from gitops_rollout.source.sync_overlays import find_overlays
 _PARTS_BY_FIELD = {
     "decryption": "=others",
     "dependsOn": " in (others, cluster)",
+    "kubeConfig": "",
     "postBuild": f" in ({', '.join(PARTS)})",
 }
-"""The fields that only some folders get. An abort must not wait for a dependency."""
+"""The fields that only folders get, and which of them. An abort must not wait for a dependency."""
 _OWNERSHIP_LABELS = (
     "kustomize.toolkit.fluxcd.io/",
     "helm.toolkit.fluxcd.io/",
@@ -105,9 +107,11 @@ def assume_variable_owners(source: Source, namespace: str) -> Iterator[Object]:
         yield {"kind": "Kustomization", "metadata": {"namespace": namespace}, "spec": spec}
 
 
-def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) -> list[Object]:
+def carry_to_flux(
+    owners: Sequence[Object], repository: Object, parent: Object, destination: Destination | None = None
+) -> list[Object]:
     """Return the output's GitRepository, and its Kustomization with patches for those that it creates."""
-    fields = _collect_fields(owners)
+    fields = _collect_fields(owners, destination)
     fields["dependsOn"] = _collect_dependencies(owners)
     fields["postBuild"] = merge_post_builds(owners, namespace_of(parent))
     metadata = _collect_metadata(owners)
@@ -125,10 +129,15 @@ def carry_to_flux(owners: Sequence[Object], repository: Object, parent: Object) 
     return [_with_metadata(repository, metadata), _with_metadata({**parent, "spec": spec}, metadata)]
 
 
-def carry_to_argocd(owners: Sequence[Object], application_set: Object) -> Object:
+def carry_to_argocd(
+    owners: Sequence[Object], application_set: Object, destination: Destination | None = None
+) -> Object:
     """Return an ApplicationSet of the output with the carried fields in its template."""
     template = _with_metadata(mapping(at(application_set, "spec", "template")), _collect_metadata(owners))
-    for name, value in _collect_fields(owners).items():
+    if destination and destination.fields:  # Argo CD refuses a name beside a server
+        namespace = at(template, "spec", "destination", "namespace")
+        template = with_at(template, ("spec", "destination"), {"namespace": namespace})
+    for name, value in _collect_fields(owners, destination).items():
         *parents, last = ("spec", *name.split("."))
         if parents[-1] == "syncOptions":
             template = with_at(template, parents, [*sequence(at(template, *parents)), f"{last}={value}"])
@@ -142,9 +151,11 @@ def carry_to_argocd(owners: Sequence[Object], application_set: Object) -> Object
     return with_at(application_set, ("spec", "template"), template)
 
 
-def _collect_fields(owners: Sequence[Object]) -> Object:
+def _collect_fields(owners: Sequence[Object], destination: Destination | None) -> Object:
     """The first owner's value wins. The hand-over is held if owners differ in their access."""
-    return {field.path: field.value for owner in reversed(owners) for field in list_carried(owner)}
+    carried = (field for owner in reversed(owners) for field in list_carried(owner))
+    fields = {field.path: field.value for field in carried if field.path not in DESTINATION_FIELDS}
+    return fields | (destination.fields if destination else {})
 
 
 def _collect_dependencies(owners: Sequence[Object]) -> list[Json]:

@@ -1,24 +1,32 @@
 """Assemble the files of an installation from the settings and the cluster that the service will run in."""
 
-import shlex
-from collections.abc import Mapping, Sequence, Set
-from dataclasses import dataclass
+import posixpath
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from gitops_rollout import __version__
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Object, at, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.errors import BadSettings
 from gitops_rollout.forge.code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
 from gitops_rollout.onboarding.deploy.applied_kinds import list_resources, list_role_rules
+from gitops_rollout.onboarding.deploy.destination import choose_destination
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
-from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings, is_same_cluster, list_urls
-from gitops_rollout.onboarding.deploy.secrets_script import render_secrets_script
+from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, build_pod_settings, list_urls
+from gitops_rollout.onboarding.deploy.remote_access import (
+    KUBECONFIG_SCRIPT,
+    build_account,
+    build_probe_rights,
+    render_kubeconfig_script,
+)
+from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for, render_secrets_script
 from gitops_rollout.onboarding.deploy.source_objects import (
     _find_opted_in,
     keep_workloads_needing_labels,
@@ -26,7 +34,10 @@ from gitops_rollout.onboarding.deploy.source_objects import (
     with_source_objects,
 )
 from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
-from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.live_metrics import is_service_address
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, namespace_of
+from gitops_rollout.onboarding.proposal.home import HomeChoice, list_places, place_of
+from gitops_rollout.onboarding.proposal.layout import dns_label
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.source.parsed_source import Source
@@ -47,6 +58,15 @@ _PLAN_LIMITS = {
 
 
 @dataclass(frozen=True, slots=True)
+class Remote:
+    """The part of an installation that is applied in another cluster than the service's."""
+
+    kubectl: str
+    folder: str
+    sync_files: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Installation:
     """The files of the folder, by path in it."""
 
@@ -55,12 +75,28 @@ class Installation:
     """The kubectl command with the options that select the service's cluster."""
     protection_scripts: tuple[str, ...]
     notes: Notes
+    remotes: tuple[Remote, ...] = ()
+
+
+@dataclass(slots=True)
+class _Site:
+    """One cluster of an installation."""
+
+    place: Object
+    folder: str
+    """Empty for the service's own cluster."""
+    facts: ClusterFacts
+    pipelines: list[Pipeline]
+    """Those whose workloads run in it."""
+    synced: list[Pipeline]
+    """Those whose sync tool runs in it."""
+    setups: dict[str, SyncSetup] = field(default_factory=dict)
+    """The sync objects that belong in it, by file name."""
 
 
 def home_cluster(settings: Object) -> Object:
-    """Return the `cluster` setting of the cluster for the service: the first one, or else an empty one."""
-    clusters = (mapping(at(pipeline, "cluster")) for pipeline in sequence(settings["pipelines"]))
-    return next(filter(None, clusters), {})
+    """Return the default cluster for the service; empty if the settings name none."""
+    return HomeChoice().choose(sequence(settings["pipelines"]))
 
 
 def build_installation(  # noqa: PLR0913
@@ -71,72 +107,134 @@ def build_installation(  # noqa: PLR0913
     probed_ports: Mapping[str, Set[tuple[str, int]]] | None = None,
     *,
     source: SourceFiles | None = None,
+    home: Object | None = None,
+    read_place: Callable[[Object], ClusterFacts] = lambda _: ClusterFacts(),
 ) -> Installation:
-    """Return the installation that fits `cluster`. Raises BadSettings."""
-    notes, home, pipelines = Notes(), home_cluster(settings), read_settings(settings).pipelines
-    at_home = [
-        pipeline
-        for pipeline, fields in zip(pipelines, sequence(settings["pipelines"]), strict=True)
-        if is_same_cluster(at(fields, "cluster"), home)
-    ]
-    pod = build_pod_settings(_with_reachable_prometheus(settings, cluster), home)
-    read_settings(pod.document)
+    """Return the installation for `home`, whose objects are `cluster`. Raises BadSettings."""
+    notes, pipelines = Notes(), read_settings(settings).pipelines
+    home = home_cluster(settings) if home is None else home
+    sites = _list_sites(settings, home, cluster, read_place)
+    own, *others = sites
+    pod = build_pod_settings(_with_reachable_prometheus(settings, own), home)
     notes.to_do += pod.to_do
+    notes.to_do += _check_addresses(pod.document)
     notes.to_do += [
-        f"A pod cannot reach {url}. Correct it in {service.SETTINGS_FILE}."
-        for url in list_urls(pod.document)
-        if _is_local(url)
+        f"The service already runs in context {site.place['context']}. Delete its Deployment there first."
+        for site in others
+        if site.facts.runs_service
     ]
     if image is None:
         notes.to_do.append(f"Set your image in service/{shipped.KUSTOMIZATION}, or use --image.")
-    probing = probed_ports or {}
-    notes.to_do += [
-        f"The probes of pipeline {pipeline.name} call pods in another cluster. Route and allow that traffic, "
-        "or remove them from its policies."
-        for pipeline in pipelines
-        if probing.get(pipeline.name) and pipeline not in at_home
-    ]
-    probed = {port for pipeline in at_home for port in probing.get(pipeline.name, ())}
-    applying = [pipeline for pipeline in at_home if pipeline.apply and pipeline.publishes_passthrough]
-    sources = read_sources(source, applying) if source else []
-    files = service.render_service(
-        pod,
-        at_home,
-        image or f"{service.PLACEHOLDER_IMAGE}:{__version__}",
-        cluster,
-        probed,
-        applied=_find_applied_resources(sources, notes),
-        delegated=_find_delegated_rules(sources, notes),
-    )
-    resources = ["service"]
-    if any(pipeline.cluster and pipeline.cluster.status for pipeline in at_home):
-        notes.to_do.append("`cluster.status` needs the CRDs of manifests/crds.")
-    if any(pipeline.metrics for pipeline in at_home):
-        known = with_source_objects(cluster, source, at_home) if source else cluster
-        opted_in = _find_opted_in(source, at_home) if source else {}
-        monitoring = service.render_monitoring(known, notes, opted_in=opted_in)
-        checked = keep_workloads_needing_labels(known, source, at_home) if source else known
-        notes.to_do += [edit for monitor in find_monitors(checked) for edit in advise_on_labels(monitor)]
-        files |= monitoring
-        resources += ["monitoring"] if monitoring else []
-    setups = _plan_sync(pipelines, at_home, tool, cluster, notes, source=source)
-    files |= {
-        name: "---\n".join(emit(value, sort=False) for value in setup.objects)
-        for name, (setup, _) in setups.items()
-    }
-    here = {name: setup for name, (setup, is_applied) in setups.items() if is_applied}
-    observed = {pipeline.output for pipeline in at_home if pipeline.observes}
-    if rights := build_request_rights([setup for setup in here.values() if setup.output in observed]):
-        files[REQUEST_SYNC_FILE] = "---\n".join(emit(value, sort=False) for value in rights)
-        resources.append(REQUEST_SYNC_FILE)
-    kubectl = shlex.join(
-        ["kubectl", *(f"--{name}={text(home[name])}" for name in ("kubeconfig", "context") if name in home)]
-    )
+    files = _plan_sync(pipelines, sites, tool, notes, source=source)
+    image = image or f"{service.PLACEHOLDER_IMAGE}:{__version__}"
+    for site in sites:
+        probed = {port for pipeline in site.pipelines for port in (probed_ports or {}).get(pipeline.name, ())}
+        files |= _render_site(site, pod, image, probed, source=source, notes=notes)
     scripts = _protection_scripts(pipelines, source, notes)
     files |= scripts
-    files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(here.values()), kubectl)
-    files[shipped.KUSTOMIZATION] = emit(shipped.kustomization(resources=[*resources, *here]), sort=False)
-    return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes)
+    kubectl = kubectl_for(home)
+    elsewhere = [(kubectl_for(site.place), setup) for site in others for setup in site.setups.values()]
+    files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(own.setups.values()), kubectl, elsewhere)
+    if others:
+        files[KUBECONFIG_SCRIPT] = render_kubeconfig_script([site.place for site in others])
+    remotes = tuple(Remote(kubectl_for(site.place), site.folder, tuple(site.setups)) for site in others)
+    return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes, remotes)
+
+
+def _list_sites(
+    settings: Object, home: Object, cluster: ClusterFacts, read_place: Callable[[Object], ClusterFacts]
+) -> list[_Site]:
+    """Return the service's cluster, and then the others."""
+    written = sequence(settings["pipelines"])
+    sites = [_Site(home, "", cluster, [], [])]
+    for place in (place for place in list_places(written) if place != home):
+        folder = f"clusters/{dns_label(text(place.get('context')))}"
+        if any(site.folder == folder for site in sites):
+            raise BadSettings(
+                f"--deploy: two clusters have a context like {place.get('context')}; rename one"
+            )
+        sites.append(_Site(place, folder, read_place(place), [], []))
+    for pipeline, fields in zip(read_settings(settings).pipelines, written, strict=True):
+        for site in sites:
+            if place_of(at(fields, "cluster")) == site.place:
+                site.pipelines.append(pipeline)
+            if (
+                not pipeline.apply
+                and place_of(at(fields, "syncCluster") or at(fields, "cluster")) == site.place
+            ):
+                site.synced.append(pipeline)
+    return sites
+
+
+def _render_site(  # noqa: PLR0913
+    site: _Site,
+    pod: PodSettings,
+    image: str,
+    probed: Set[tuple[str, int]],
+    *,
+    source: SourceFiles | None,
+    notes: Notes,
+) -> dict[str, str]:
+    """Return the files of the kustomization for one cluster."""
+    pipelines, folder = site.pipelines, site.folder
+    applying = [pipeline for pipeline in pipelines if pipeline.apply and pipeline.publishes_passthrough]
+    sources = read_sources(source, applying) if source else []
+    applied = _find_applied_resources(sources, notes)
+    delegated = _find_delegated_rules(sources, notes)
+    reads_sync = any(pipeline.sync_cluster for pipeline in site.synced)
+    rights = {}
+    if folder:
+        resources = ["account"]
+        files = service.render_account(
+            f"{folder}/account",
+            build_account(),
+            pipelines,
+            site.facts,
+            applied=applied,
+            delegated=delegated,
+            reads_sync=reads_sync,
+        )
+        namespaces = {namespace for namespace, _ in probed}
+        rights["probe.yaml"] = build_probe_rights(namespaces)
+        if absent := namespaces - {namespace_of(value) for value in site.facts.objects}:
+            notes.to_do.append(
+                f"Before you apply {folder}, create the namespace {first_few(sorted(absent))} there."
+            )
+    else:
+        resources = ["service"]
+        files = service.render_service(
+            pod,
+            pipelines,
+            image,
+            site.facts,
+            probed,
+            applied=applied,
+            delegated=delegated,
+            reads_sync=reads_sync,
+        )
+    if any(pipeline.cluster and pipeline.cluster.status for pipeline in pipelines):
+        notes.to_do.append("`cluster.status` needs the CRDs of manifests/crds.")
+    if any(pipeline.metrics for pipeline in (*pipelines, *(() if folder else site.synced))):
+        monitoring = _render_monitoring(site, source if pipelines else None, notes)
+        files |= monitoring
+        resources += ["monitoring"] if monitoring else []
+    observed = {pipeline.output for pipeline in site.synced if pipeline.observes}
+    rights[REQUEST_SYNC_FILE] = build_request_rights(
+        [setup for setup in site.setups.values() if setup.output in observed]
+    )
+    own = {name: shipped.emit_all(objects) for name, objects in rights.items() if objects}
+    resources += [*own, *(() if folder else site.setups)]
+    own[shipped.KUSTOMIZATION] = emit(shipped.kustomization(resources=resources), sort=False)
+    return files | {posixpath.join(folder, name): content for name, content in own.items()}
+
+
+def _render_monitoring(site: _Site, source: SourceFiles | None, notes: Notes) -> dict[str, str]:
+    known = with_source_objects(site.facts, source, site.pipelines) if source else site.facts
+    opted_in = _find_opted_in(source, site.pipelines) if source else {}
+    files = service.render_monitoring(known, notes, opted_in=opted_in, parent=site.folder)
+    checked = keep_workloads_needing_labels(known, source, site.pipelines) if source else known
+    notes.to_do += [edit for monitor in find_monitors(checked) for edit in advise_on_labels(monitor)]
+    return files
 
 
 def _find_applied_resources(sources: Sequence[Source], notes: Notes) -> list[str]:
@@ -163,16 +261,15 @@ def _find_delegated_rules(sources: Sequence[Source], notes: Notes) -> list[Objec
     return rules
 
 
-def _plan_sync(  # noqa: PLR0913
+def _plan_sync(
     pipelines: Sequence[Pipeline],
-    at_home: Sequence[Pipeline],
+    sites: Sequence[_Site],
     tool: SyncTool | None,
-    cluster: ClusterFacts,
     notes: Notes,
     *,
     source: SourceFiles | None,
-) -> dict[str, tuple[SyncSetup, bool]]:
-    """Return each pipeline's sync objects by file name, and whether they belong in the service's cluster."""
+) -> dict[str, str]:
+    """Return the file with each pipeline's sync objects, and add those to the site where the tool runs."""
     synced = [pipeline for pipeline in pipelines if not pipeline.apply]
     if tool is None:
         if synced:
@@ -180,24 +277,34 @@ def _plan_sync(  # noqa: PLR0913
                 "Nothing applies the output yet. Choose --sync flux, --sync argocd or --apply."
             )
         return {}
-    setups, is_alone = {}, len(pipelines) == 1
+    files, is_alone = {}, len(pipelines) == 1
     for pipeline in synced:
         # Without a named cluster, pipelines may be environments that define the same workloads.
-        is_here = pipeline in at_home and (is_alone or pipeline.cluster is not None)
+        site = next((site for site in sites if pipeline in site.synced and (is_alone or site.place)), None)
+        facts = site.facts if site else ClusterFacts()
         read = next(iter(read_sources(source, [pipeline])), None) if source else None
+        destination = choose_destination(tool.syncer_kind, pipeline, facts, source, read, notes)
+        if destination is None:
+            continue
         setup = build_sync_setup(
-            tool, pipeline, cluster if is_here else ClusterFacts(), is_alone=is_alone, source=read
+            tool, pipeline, facts, is_alone=is_alone, source=read, destination=destination
         )
         name = "sync.yaml" if is_alone else f"sync-{pipeline.name}.yaml"
-        setups[name] = setup, is_here
+        files[name] = shipped.emit_all(setup.objects)
         if setup.model:
             notes.found.append(f"{tool.display_name} reads the repository as {setup.model} does.")
-        if not is_here:
-            notes.to_do.append(
-                f"Apply {name} in the cluster of pipeline {pipeline.name}, and let {tool.display_name} "
-                "read the output there: docs/guides/argocd-and-flux.md."
+        lacks_tool = facts.served and tool.syncer_kind not in (*facts.served, *facts.forbidden)
+        if site and not (destination.fields and lacks_tool):
+            site.setups[name] = setup
+        else:
+            place = (
+                f"where {tool.display_name} runs" if destination.fields else f"of pipeline {pipeline.name}"
             )
-    return setups
+            notes.to_do.append(
+                f"Apply {name} in the cluster {place}, and let {tool.display_name} read the output there: "
+                "docs/guides/argocd-and-flux.md."
+            )
+    return files
 
 
 def _protection_scripts(
@@ -220,12 +327,30 @@ def _protection_scripts(
     return {name: script for script, name in names.items()}
 
 
-def _with_reachable_prometheus(settings: Object, cluster: ClusterFacts) -> Object:
-    """Replace the address of a port-forward with that of the cluster's only Prometheus."""
-    for index, pipeline in enumerate(sequence(settings["pipelines"])):
-        if _is_local(text(at(pipeline, "metrics", "url"))) and len(cluster.prometheus_urls) == 1:
-            settings = with_at(settings, ("pipelines", index, "metrics", "url"), cluster.prometheus_urls[0])
+def _with_reachable_prometheus(settings: Object, own: _Site) -> Object:
+    """Replace the address of a port-forward with that of the cluster's only Prometheus.
+
+    That one has no series of other clusters, and does not store its own external labels.
+    """
+    urls = own.facts.prometheus_urls
+    for index, pipeline in enumerate(read_settings(settings).pipelines):
+        metrics = pipeline.metrics if pipeline in own.pipelines else None
+        if metrics and _is_local(metrics.url) and not metrics.match_labels and len(urls) == 1:
+            settings = with_at(settings, ("pipelines", index, "metrics", "url"), urls[0])
     return settings
+
+
+def _check_addresses(pod_settings: Object) -> Iterator[str]:
+    """Yield a task for each address that has another meaning in the service's pod."""
+    for url in filter(_is_local, list_urls(pod_settings)):
+        yield f"A pod cannot reach {url}. Correct it in {service.SETTINGS_FILE}."
+    for pipeline in read_settings(pod_settings).pipelines:
+        metrics = pipeline.metrics if pipeline.cluster and pipeline.cluster.context else None
+        if metrics and is_service_address(metrics.url) and not metrics.match_labels:
+            yield (
+                f"{metrics.url} resolves in the service's own cluster, but "
+                f"pipeline {pipeline.name} runs in another. Give it its own address, or metrics.matchLabels."
+            )
 
 
 def _is_local(url: str) -> bool:

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.onboarding.proposal.home import PLACE_FIELDS
 
 SECRET_FOLDER = "/run/secrets/gitops-rollout"  # noqa: S105  # where deploy/base mounts the Secret
 _POD_ONLY: Object = {"listen": "0.0.0.0:8080", "cache": "/var/cache/gitops-rollout"}
@@ -65,17 +66,15 @@ def list_urls(value: Json) -> Iterator[str]:
 
 
 def _in_cluster(pipeline: Object, home: Object, pod: PodSettings) -> Object:
-    cluster = mapping(pipeline.get("cluster"))
-    if not cluster:
-        return pipeline
-    if is_same_cluster(cluster, home):
-        kept = {name: value for name, value in cluster.items() if name not in ("context", "kubeconfig")}
-        return {**pipeline, "cluster": {"inCluster": True, **kept}}
-    pod.to_do.append(
-        f"Write {_OTHER_CLUSTERS} with the context {cluster.get('context')}, for an account that has "
-        "the roles of manifests/rbac/observe and dry-run there. Do not commit it."
-    )
-    return {**pipeline, "cluster": {**cluster, "kubeconfig": pod.mount("kubeconfig", _OTHER_CLUSTERS)}}
+    changed = dict(pipeline)
+    for setting in PLACE_FIELDS:
+        cluster = mapping(pipeline.get(setting))
+        if cluster and is_same_cluster(cluster, home):
+            kept = {name: value for name, value in cluster.items() if name not in ("context", "kubeconfig")}
+            changed[setting] = {"inCluster": True, **kept}
+        elif cluster:
+            changed[setting] = {**cluster, "kubeconfig": pod.mount("kubeconfig", _OTHER_CLUSTERS)}
+    return changed
 
 
 def _with_credentials(pipeline: Object, pod: PodSettings) -> Object:

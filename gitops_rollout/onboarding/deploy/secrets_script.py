@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
+from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.settings.settings import Secret
 from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
 from gitops_rollout.onboarding.deploy.sync import SyncSetup, SyncTool
@@ -21,8 +22,22 @@ save() {{ kube apply --server-side --force-conflicts --field-manager=gitops-roll
 """
 
 
-def render_secrets_script(files: Mapping[str, str], setups: Sequence[SyncSetup], kubectl: str) -> str:
-    """Return the script. `files` has the path of each key of the service's Secret."""
+def kubectl_for(place: Object) -> str:
+    """Return the kubectl command with the options that select a cluster."""
+    options = (f"--{name}={text(place[name])}" for name in ("kubeconfig", "context") if name in place)
+    return shlex.join(["kubectl", *options])
+
+
+def render_secrets_script(
+    files: Mapping[str, str],
+    setups: Sequence[SyncSetup],
+    kubectl: str,
+    elsewhere: Sequence[tuple[str, SyncSetup]] = (),
+) -> str:
+    """Return the script. `files` has the path of each key of the service's Secret.
+
+    `elsewhere` are the setups in other clusters, each with its kubectl command.
+    """
     variables = {f"{key.upper().replace('-', '_')}_FILE": path for key, path in files.items()}
     from_files = "".join(
         f' \\\n  --from-file={key}="${variable}"' for key, variable in zip(files, variables, strict=True)
@@ -34,6 +49,9 @@ def render_secrets_script(files: Mapping[str, str], setups: Sequence[SyncSetup],
     for setup in setups:
         if not setup.model:
             commands += _read_access(setup, variables)
+    for command, setup in elsewhere:
+        if not setup.model:
+            commands += [f'\nkube() {{ {command} "$@"; }}', *_read_access(setup, variables)]
     assignments = "".join(
         f'[ -n "${{{variable}:-}}" ] || {variable}={_quote_path(path)}\n'
         for variable, path in variables.items()

@@ -1,5 +1,6 @@
 """Write the kustomize overlay of the service: image, settings, permissions, open ports and scraping."""
 
+import posixpath
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
@@ -39,39 +40,37 @@ def render_service(  # noqa: PLR0913
     *,
     applied: Sequence[str] = (),
     delegated: Sequence[Object] = (),
+    reads_sync: bool = False,
 ) -> dict[str, str]:
     """Return the files of the folder `service`.
 
     `pipelines` are those of the service's own cluster, and `probed` the namespaces and ports of its probes.
     `applied` are the resources to add to its role for pass-through objects, and `delegated` further rules.
+    `reads_sync` says that the cluster runs the sync tool of other clusters.
     """
-    components = [f"deploy/components/{name}" for name in _choose_components(pipelines)]
+    components, role_patches = _fit_roles(pipelines, cluster, applied, delegated, reads_sync=reads_sync)
     if "SecurityContextConstraints" in (*cluster.served, *cluster.forbidden):  # OpenShift
         components.append("deploy/components/assigned-user")
     name, digest = image.partition("@")[::2]
     repository, tag = name.rsplit(":", 1) if ":" in name.rpartition("/")[2] else (name, "")
     new_image = {"newName": repository, "newTag": tag or ("" if digest else "latest"), "digest": digest}
-    ports = sorted(set(_server_ports(pod.document, cluster)) - set(_OPEN_PORTS), key=str)
+    needed = set(_server_ports(pod.document, cluster))
+    if "kubeconfig" in pod.files and "deploy/components/observe" not in components:
+        needed.add(6443)  # of the other clusters' API servers
+    ports = sorted(needed - set(_OPEN_PORTS), key=str)
     opened: list[Json] = [
         {"op": "add", "path": "/spec/egress/1/ports/-", "value": {"protocol": "TCP", "port": port}}
         for port in ports
     ]
     opened += [{"op": "add", "path": "/spec/egress/-", "value": rule} for rule in _probe_rules(probed)]
     patches = [_patch("NetworkPolicy", opened)] if opened else []
-    policy_kinds = find_ungranted("observe", cluster.policies.resources if cluster.policies else ())
-    if "deploy/components/observe" in components and policy_kinds:
-        patches.append(_patch("ClusterRole", _grant(policy_kinds, "list"), name=_OBSERVE_ROLE))
-    granted = _grant(applied, "get list create patch delete")
-    granted += [{"op": "add", "path": "/rules/-", "value": rule} for rule in delegated]
-    if granted:
-        patches.append(_patch("ClusterRole", granted, name=_OTHERS_ROLE))
     overlay = shipped.kustomization(
         namespace=NAMESPACE,
         resources=[f"../{_SHIPPED}/deploy/base"],
         components=[f"../{_SHIPPED}/{folder}" for folder in components],
         images=[{"name": PLACEHOLDER_IMAGE, **{key: value for key, value in new_image.items() if value}}],
         configMapGenerator=[{"name": NAMESPACE, "behavior": "replace", "files": ["gitops-rollout.yaml"]}],
-        patches=patches,
+        patches=[*patches, *role_patches],
     )
     return {
         f"service/{shipped.KUSTOMIZATION}": emit(overlay, sort=False),
@@ -80,12 +79,67 @@ def render_service(  # noqa: PLR0913
     }
 
 
+def render_account(  # noqa: PLR0913
+    folder: str,
+    account: Sequence[Object],
+    pipelines: Sequence[Pipeline],
+    cluster: ClusterFacts,
+    *,
+    applied: Sequence[str],
+    delegated: Sequence[Object],
+    reads_sync: bool,
+) -> dict[str, str]:
+    """Return the files that give the service the same roles in a cluster where it does not run."""
+    components, patches = _fit_roles(pipelines, cluster, applied, delegated, reads_sync=reads_sync)
+    overlay = shipped.kustomization(
+        namespace=NAMESPACE,
+        resources=["account.yaml"],
+        components=[posixpath.relpath(f"/{_SHIPPED}/{name}", f"/{folder}") for name in components],
+        patches=patches,
+    )
+    return {
+        f"{folder}/{shipped.KUSTOMIZATION}": emit(overlay, sort=False),
+        f"{folder}/account.yaml": shipped.emit_all(account),
+        **_copy(components),
+    }
+
+
+def _fit_roles(
+    pipelines: Sequence[Pipeline],
+    cluster: ClusterFacts,
+    applied: Sequence[str],
+    delegated: Sequence[Object],
+    *,
+    reads_sync: bool,
+) -> tuple[list[str], list[Object]]:
+    """Return the components with the roles that a cluster's pipelines need, and the patches for them."""
+    names = [*_choose_components(pipelines)]
+    patches = []
+    policy_kinds = find_ungranted("observe", cluster.policies.resources if cluster.policies else ())
+    if names and policy_kinds:
+        patches.append(_patch("ClusterRole", _grant(policy_kinds, "list"), name=_OBSERVE_ROLE))
+    if reads_sync and not names:  # no workload runs there, so the service calls no pod
+        names = ["observe"]
+        emptied: list[Json] = [{"op": "replace", "path": "/rules", "value": []}]
+        patches.append(_patch("ClusterRole", emptied, name="gitops-rollout-ask-frontends"))
+    granted = _grant(applied, "get list create patch delete")
+    granted += [{"op": "add", "path": "/rules/-", "value": rule} for rule in delegated]
+    if granted:
+        patches.append(_patch("ClusterRole", granted, name=_OTHERS_ROLE))
+    return [f"deploy/components/{name}" for name in names], patches
+
+
 def render_monitoring(
-    cluster: ClusterFacts, notes: Notes, *, opted_in: Mapping[WorkloadKey, Object] | None = None
+    cluster: ClusterFacts,
+    notes: Notes,
+    *,
+    opted_in: Mapping[WorkloadKey, Object] | None = None,
+    parent: str = "",
 ) -> dict[str, str]:
     """Return the files of the folder `monitoring`; none without the Prometheus operator.
 
-    `opted_in` are the workloads that no shipped monitor selects.
+    `opted_in` are the workloads that no shipped monitor selects. `parent` is the folder of a cluster in which
+    the service does not run.
     """
     if not {"PodMonitor", "PrometheusRule"} <= cluster.served:
         notes.to_do.append(
@@ -93,7 +147,7 @@ def render_monitoring(
             "the service: docs/operate/alerts.md."
         )
         return {}
-    folders = ["deploy/monitoring"]
+    folders = []
     if "ModelServing" in cluster.served:
         folders.append("deploy/checks/kthena")
     if "DynamoGraphDeployment" in cluster.served:
@@ -117,17 +171,23 @@ def render_monitoring(
         for key, manifest in (opted_in or {}).items()
     ]
     files = {f"{name_of(monitor)}.yaml": emit(monitor, sort=False) for monitor in monitors if monitor}
+    patches = list(_patch_monitors(folders, cluster, notes))
+    if not parent:
+        folders.insert(0, "deploy/monitoring")
+        for server in servers[:1]:
+            patches.insert(
+                0, _patch("NetworkPolicy", [{"op": "replace", "path": path, "value": namespace_of(server)}])
+            )
+    if not folders and not files:
+        return {}
+    own_folder = posixpath.join(parent, "monitoring")
     overlay = shipped.kustomization(
-        resources=[*(f"../{_SHIPPED}/{folder}" for folder in folders), *files],
+        resources=[*(posixpath.relpath(f"/{_SHIPPED}/{name}", f"/{own_folder}") for name in folders), *files],
         labels=[{"pairs": labels}] if labels else [],
-        patches=[
-            _patch("NetworkPolicy", [{"op": "replace", "path": path, "value": namespace_of(server)}])
-            for server in servers[:1]
-        ]
-        + list(_patch_monitors(folders[1:], cluster, notes)),
+        patches=patches,
     )
     files[shipped.KUSTOMIZATION] = emit(overlay, sort=False)
-    return {f"monitoring/{name}": content for name, content in files.items()} | _copy(folders)
+    return {f"{own_folder}/{name}": content for name, content in files.items()} | _copy(folders)
 
 
 def _patch_monitors(folders: Sequence[str], cluster: ClusterFacts, notes: Notes) -> Iterator[Object]:

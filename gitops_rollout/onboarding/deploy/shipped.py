@@ -9,6 +9,7 @@ from importlib.resources import files
 import yaml
 
 from gitops_rollout.api.json_values import Object, mapping, sequence, text
+from gitops_rollout.documents.emit import emit
 
 KUSTOMIZATION = "kustomization.yaml"
 
@@ -35,6 +36,10 @@ def read_folders(folders: Iterable[str]) -> dict[str, str]:
         )
         found |= read_folders(entry for entry in entries if entry not in _bundle())
     return found
+
+
+def emit_all(objects: Iterable[Object]) -> str:
+    return "---\n".join(emit(value, sort=False) for value in objects)
 
 
 def kustomization(**fields: object) -> Object:

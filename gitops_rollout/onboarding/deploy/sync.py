@@ -26,6 +26,7 @@ from gitops_rollout.onboarding.deploy.carried import (
     find_predecessors,
 )
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.passthrough.sync_review import Destination
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import Source
@@ -41,6 +42,10 @@ class SyncTool(StrEnum):
     def display_name(self) -> str:
         """Its name in a sentence."""
         return "Flux" if self is SyncTool.FLUX else "Argo CD"
+
+    @property
+    def syncer_kind(self) -> str:
+        return "Kustomization" if self is SyncTool.FLUX else "Application"
 
 
 _READ_SECRET = "rollouts-read"  # noqa: S105  # the name of a Secret
@@ -76,19 +81,26 @@ def detect_sync_tool(cluster: ClusterFacts, source_url: str) -> SyncTool | None:
     return next(iter(tools), None)
 
 
-def build_sync_setup(
-    tool: SyncTool, pipeline: Pipeline, cluster: ClusterFacts, *, is_alone: bool, source: Source | None = None
+def build_sync_setup(  # noqa: PLR0913
+    tool: SyncTool,
+    pipeline: Pipeline,
+    cluster: ClusterFacts,
+    *,
+    is_alone: bool,
+    source: Source | None = None,
+    destination: Destination | None = None,
 ) -> SyncSetup:
     """Return the objects for a pipeline. Its name prefixes theirs, unless it is the only one (`is_alone`)."""
     output = pipeline.output
-    owner_kind = "Kustomization" if tool is SyncTool.FLUX else "Application"
-    owners = find_predecessors(owner_kind, pipeline, cluster, source)
+    owners = find_predecessors(tool.syncer_kind, pipeline, cluster, source)
     reader = _choose_reader(_find_readers(tool, cluster, output.url), owners)
     namespace = _choose_namespace(tool, cluster, reader, owners)
     prefix = "" if is_alone else f"{pipeline.name}."
 
     if tool is SyncTool.FLUX:
         sync_namespace = _choose_kustomization_namespace(owners, default=namespace)
+        if destination and destination.namespace:
+            sync_namespace = destination.namespace
         # The source may use Flux's variables although no owner was seen that sets them.
         if source is not None and not any(at(owner, "spec", "postBuild") for owner in owners):
             owners += assume_variable_owners(source, sync_namespace)
@@ -97,10 +109,12 @@ def build_sync_setup(
         if sync_namespace != namespace:
             source_ref["namespace"] = namespace
         kustomization = _build_kustomization(output, source_ref, sync_namespace, prefix)
-        objects = carry_to_flux(owners, repository, kustomization)
+        objects = carry_to_flux(owners, repository, kustomization, destination)
     else:
         application_sets = _build_application_sets(output, reader, prefix)
-        objects = [carry_to_argocd(owners, application_set) for application_set in application_sets]
+        objects = [
+            carry_to_argocd(owners, application_set, destination) for application_set in application_sets
+        ]
 
     for manifest in objects:
         manifest["metadata"] = {

@@ -83,6 +83,13 @@ class ClusterFacts:
     dynamo_version = property(lambda self: self.controller_settings.get("dynamoVersion"))
 
     @property
+    def runs_service(self) -> bool:
+        """Whether gitops-rollout is installed under its usual name."""
+        return any(
+            name_of(value) == namespace_of(value) == "gitops-rollout" for value in self.of_kind("Deployment")
+        )
+
+    @property
     def prometheus_urls(self) -> list[str]:
         """The in-cluster URLs of the Services that answer Prometheus queries."""
         services = [value for value in self.of_kind("Service") if _QUERY_SERVICE.search(name_of(value))]

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 
 Labels = Mapping[str, str]
@@ -33,6 +33,21 @@ def find_cluster_label(series: Sequence[Labels], members: Sequence[Member]) -> t
         if values.count("") < best[1].count("") and (label in USUAL_LABELS or all(values)):
             best = label, values
     return best
+
+
+def list_external_labels(members: Sequence[Member]) -> list[Labels]:
+    """Return the labels with which each cluster's own Prometheus sends its series to a central one."""
+    servers = (server for member in members for server in member.facts.optional.get("Prometheus", ()))
+    written = (mapping(at(server, "spec", "externalLabels")) for server in servers)
+    # The operator expands variables such as $(POD_NAME).
+    return [
+        {
+            name: text(labels[name])
+            for name in USUAL_LABELS
+            if name in labels and "$" not in text(labels[name])
+        }
+        for labels in written
+    ]
 
 
 def _find_value(label: str, series: Sequence[Labels], member: Member) -> str:

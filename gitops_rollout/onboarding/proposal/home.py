@@ -1,9 +1,10 @@
 """Choose the cluster that the service runs in. It holds the credentials of all other clusters."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.layout import environment_rank
 from gitops_rollout.onboarding.proposal.order import is_production
 
@@ -18,8 +19,12 @@ class HomeChoice:
     wanted: str = ""
     installed: tuple[str, ...] = ()
 
-    def choose(self, pipelines: Sequence[Json]) -> Object:
-        """Return a place as `place_of` does. The default is the sync tool's, or the first in production."""
+    def choose(
+        self,
+        pipelines: Sequence[Json],
+        read_place: Callable[[Object], ClusterFacts] = lambda _: ClusterFacts(),
+    ) -> Object:
+        """Return its place. A new service joins the sync tool, or the first in production."""
         ordered = sorted(pipelines, key=_distance_from_production)
         named = {
             text(at(pipeline, name, "context")): place_of(at(pipeline, name))
@@ -28,11 +33,16 @@ class HomeChoice:
             if at(pipeline, name)
         }
         default = next(iter(named.values()), {})
-        named |= {text(at(pipeline, "name")): place_of(at(pipeline, "cluster")) for pipeline in pipelines}
+        for pipeline in pipelines:
+            named.setdefault(text(at(pipeline, "name")), place_of(at(pipeline, "cluster")))
+        if own := [place for place in list_places(pipelines) if place.get("inCluster")]:
+            return own[0]  # settings for a pod have decided already
         if self.wanted:
             kubeconfig = {"kubeconfig": default["kubeconfig"]} if "kubeconfig" in default else {}
             return named.get(self.wanted) or {"context": self.wanted, **kubeconfig}
-        return next((named[name] for name in self.installed if name and named.get(name)), default)
+        earlier = [named[name] for name in self.installed if name and named.get(name)]
+        earlier += [place for place in list_places(pipelines) if read_place(place).runs_service]
+        return earlier[0] if earlier else default
 
 
 def place_of(cluster: Json) -> Object:

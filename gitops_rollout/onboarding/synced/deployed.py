@@ -1,6 +1,5 @@
 """Narrow a survey to the deployed folders. Folders are guessed only where no sync object can tell."""
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
 from gitops_rollout.api.json_values import Object, at
@@ -18,7 +17,6 @@ from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, assume_t
 from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.model_servers import mentions_engine
 from gitops_rollout.source.sync_folders import SyncFolders
-from gitops_rollout.source.sync_overlays import title_of
 
 _NOT_SHOWN = "is deployed as it is written, though no sync object shows that."
 
@@ -175,10 +173,7 @@ class Deployed:
         )
 
     def list_syncers(self) -> list[Object]:
-        """Return the declared sync objects as their parents apply them, unless clusters differ in that."""
-        syncers = {id(target.syncer): target.syncer for target in self.graph.targets if target.file}
-        counts = Counter(map(title_of, syncers.values()))
-        return [syncer for syncer in syncers.values() if counts[title_of(syncer)] == 1]
+        return self.graph.list_syncers()
 
     def explain(self, path: str) -> str:
         """Return the reason why a file or folder with a server was not reached."""

@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -131,6 +132,12 @@ class SyncGraph:
     def reached(self) -> frozenset[str]:
         """The files and folders that are deployed."""
         return frozenset(path for target in self.targets for path in (target.folder, *target.inputs))
+
+    def list_syncers(self) -> list[Object]:
+        """Return the declared sync objects as their parents apply them, unless clusters differ in that."""
+        syncers = {id(target.syncer): target.syncer for target in self.targets if target.file}
+        counts = Counter(map(title_of, syncers.values()))
+        return [syncer for syncer in syncers.values() if counts[title_of(syncer)] == 1]
 
     def find_disabled(self, path: str) -> Target | None:
         """Return a target that would deploy a file or folder, if its sync object were applied."""

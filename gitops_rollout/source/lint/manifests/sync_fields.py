@@ -148,7 +148,12 @@ _NO_PRUNING = Rule(
     "annotation, and turn pruning on",
     _is_off,
 )
-_REMOTE = Rule(_HOLDS, "the output's sync objects apply to their own cluster. Give them this field too")
+_REMOTE = Rule(
+    Treatment.CARRIED,
+    matters=lambda value, _: bool(value) and value not in ("https://kubernetes.default.svc", "in-cluster"),
+)
+DESTINATION_FIELDS = ("kubeConfig", "destination.server", "destination.name")
+"""The carried fields that name another cluster than the tool's own."""
 _VALUES = Rule(
     _HOLDS,
     "the pipeline renders a chart only with its ChartRelease. Name this object under `from` there, or copy "
@@ -213,17 +218,7 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
     "Application": {
         "project": Rule(Treatment.CARRIED, matters=lambda value, _: value != "default"),
         **_rows(_IRRELEVANT, "info revisionHistoryLimit syncPolicy.retry"),
-        **_rows(
-            Rule(
-                _HOLDS,
-                _REMOTE.remedy,
-                lambda value, scope: (
-                    bool(scope.manifests)
-                    and value not in ("", "https://kubernetes.default.svc", "in-cluster")
-                ),
-            ),
-            "destination.server destination.name",
-        ),
+        **_rows(_REMOTE, "destination.server destination.name"),
         "destination.namespace": Rule(
             _HOLDS,
             "the pipeline uses its `defaultNamespace`. Set that to the same namespace",
