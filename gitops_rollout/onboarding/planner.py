@@ -213,7 +213,8 @@ class _Planner:
         if labels and "metrics" not in draft:
             raise BadSettings(f"--prometheus-label: pipeline {environment.name} needs --prometheus")
         for earlier in self.request.pipelines:  # a second run keeps them, even if it cannot ask Prometheus
-            metrics = earlier.metrics if earlier.name == environment.name else None
+            has_moved = earlier.cluster and earlier.cluster.context != at(draft, "cluster", "context")
+            metrics = earlier.metrics if earlier.name == environment.name and not has_moved else None
             if metrics and not labels and metrics.url == text(at(draft, "metrics", "url")).rstrip("/"):
                 labels = dict(metrics.match_labels)
         return with_at(draft, ("metrics", "matchLabels"), labels) if labels else draft
@@ -311,6 +312,11 @@ class _Planner:
                 )
         if not review.pipeline.apply:
             self._explain_carried(review, cluster)
+        elif any(find_destination(owner).fields for owner in review.deployers):
+            self.notes.to_do.append(
+                f"A central sync tool deploys {review.pipeline.name} today. For `adopt --take`, name its "
+                "cluster under `syncCluster` of that pipeline."
+            )
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for owner in review.deployers:

@@ -10,6 +10,7 @@ from gitops_rollout.onboarding.live_metrics import list_series
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.cluster_labels import (
     USUAL_LABELS,
+    Labels,
     Member,
     find_cluster_label,
     list_external_labels,
@@ -25,37 +26,47 @@ def find_labels(
 ) -> dict[str, Object]:
     """Return `matchLabels` for each pipeline that needs and lacks them; empty where they are unknown."""
     found: dict[str, Object] = {}
-    by_server: dict[object, list[Pipeline]] = {}
+    by_server: dict[tuple[object, ...], list[Pipeline]] = {}
     for pipeline in pipelines:
         if pipeline.metrics:
             by_server.setdefault((pipeline.metrics.url, pipeline.metrics.headers), []).append(pipeline)
     for sharing in by_server.values():
-        lacking = [pipeline for pipeline in sharing if pipeline.metrics and not pipeline.metrics.match_labels]
+        lacking = {
+            each.name: each.metrics for each in sharing if each.metrics and not each.metrics.match_labels
+        }
         keys = [key for pipeline in sharing for key in workloads.get(pipeline.name, ())]
         contexts = {pipeline.cluster.context for pipeline in sharing if pipeline.cluster}
-        if not lacking or not lacking[0].metrics or (len(contexts) < 2 and len(set(keys)) == len(keys)):
+        has_several_clusters = len(contexts) > 1 or len(set(keys)) < len(keys)
+        if not lacking or not has_several_clusters:
             continue
         namespaces = {key.namespace for key in keys} | {pipeline.default_namespace for pipeline in sharing}
-        series = list_series(lacking[0].metrics, namespaces - {NO_NAMESPACE}, USUAL_LABELS)
-        clusters: dict[str, list[Pipeline]] = {}
-        for pipeline in sharing:
-            clusters.setdefault((pipeline.cluster and pipeline.cluster.context) or pipeline.name, []).append(
-                pipeline
-            )
-        members = [
-            Member((context, *(pipeline.name for pipeline in own)), read_cluster(own[0]))
-            for context, own in clusters.items()
-        ]
-        label, values = find_cluster_label(
-            list_external_labels(members) if series is None else series, members
-        )
-        for own, value in zip(clusters.values(), values, strict=True):
-            found |= {
-                pipeline.name: {label: value} if value else {} for pipeline in own if pipeline in lacking
-            }
-        if unknown := [pipeline.name for pipeline in lacking if not found[pipeline.name]]:
+        series = list_series(lacking[min(lacking)], namespaces - {NO_NAMESPACE}, USUAL_LABELS)
+        labels = _match_clusters(sharing, series, read_cluster)
+        found |= {name: labels[name] for name in lacking}
+        if unknown := [name for name in lacking if not labels[name]]:
             notes.to_do.append(_ask_for_labels(unknown, series))
     return found
+
+
+def _match_clusters(
+    pipelines: Sequence[Pipeline],
+    series: Sequence[Labels] | None,
+    read_cluster: Callable[[Pipeline], ClusterFacts],
+) -> dict[str, Object]:
+    clusters: dict[str, list[Pipeline]] = {}
+    for pipeline in pipelines:
+        context = pipeline.cluster.context if pipeline.cluster else None
+        clusters.setdefault(context or pipeline.name, []).append(pipeline)
+    members = [
+        Member((context, *(pipeline.name for pipeline in own)), read_cluster(own[0]))
+        for context, own in clusters.items()
+    ]
+    label, values = find_cluster_label(list_external_labels(members) if series is None else series, members)
+    return {
+        pipeline.name: {label: value} if value else {}
+        for own, value in zip(clusters.values(), values, strict=True)
+        for pipeline in own
+    }
 
 
 def add_labels(draft: Object, labels: Object, notes: Notes, *, may_edit: bool) -> Object:
@@ -72,7 +83,7 @@ def add_labels(draft: Object, labels: Object, notes: Notes, *, may_edit: bool) -
     return draft
 
 
-def _ask_for_labels(names: Sequence[str], series: Sequence[Mapping[str, str]] | None) -> str:
+def _ask_for_labels(names: Sequence[str], series: Sequence[Labels] | None) -> str:
     label = next((name for name in USUAL_LABELS if any(name in labels for labels in series or ())), "")
     if values := sorted({labels[label] for labels in series or () if label in labels}):
         cause = f"Its label {label} has the values {first_few(values, 10)}"
