@@ -77,13 +77,46 @@ Contexts = Annotated[
         "--context", "[PIPELINE=]NAME", _CLUSTER, "Kubeconfig context to inspect and observe; may be repeated"
     ),
 ]
+SyncContexts = Annotated[
+    list[str] | None,
+    _option("--sync-context", "[PIPELINE=]NAME", _CLUSTER, "Context of a central Argo CD or Flux"),
+]
+ServiceContext = Annotated[
+    str | None,
+    _option(
+        "--service-context",
+        "NAME",
+        _DEPLOY,
+        "Context to run the service in (default: the sync tool's, or the first in production)",
+    ),
+]
 Kubeconfig = Annotated[
     Path | None,
     _option("--kubeconfig", "FILE", _CLUSTER, "Kubeconfig; alone, it selects its current context"),
 ]
 Prometheus = Annotated[
+    list[str] | None,
+    _option(
+        "--prometheus",
+        "[PIPELINE=]URL",
+        _CLUSTER,
+        "Prometheus for the checks; may be repeated (default: detected in the cluster)",
+    ),
+]
+PrometheusLabels = Annotated[
+    list[str] | None,
+    _option(
+        "--prometheus-label",
+        "[PIPELINE=]NAME=VALUE",
+        _CLUSTER,
+        "Label of a cluster's series in a shared Prometheus (default: detected)",
+    ),
+]
+First = Annotated[
     str | None,
-    _option("--prometheus", "URL", _CLUSTER, "Prometheus for the checks (default: detected in the cluster)"),
+    _option(
+        "--first", "PIPELINE", _CLUSTER, "Production cluster to start in (default: a canary, or the smallest)"
+    ),
 ]
 Apply = Annotated[
     bool, _option("--apply", None, _CLUSTER, "Let the service apply the output, without Argo CD or Flux")
@@ -216,13 +249,48 @@ def parse_paths(paths: Sequence[str], checkout: Checkout | None) -> tuple[str, .
 def parse_clusters(contexts: Sequence[str], kubeconfig: str | None) -> dict[str, Object]:
     if kubeconfig and not contexts:
         contexts = [f"={current_context(kubeconfig)}"]
+    return parse_contexts("--context", contexts, kubeconfig)
+
+
+def parse_contexts(flag: str, contexts: Sequence[str], kubeconfig: str | None) -> dict[str, Object]:
     clusters: dict[str, Object] = {}
     for argument in contexts:
         pipeline, name = argument.split("=", 1) if "=" in argument else ("", argument)
         if pipeline in clusters or not name:
-            raise BadSettings("--context: name one context, or one PIPELINE=CONTEXT for each pipeline")
+            raise BadSettings(f"{flag}: name one context, or one PIPELINE=CONTEXT for each pipeline")
         clusters[pipeline] = {"context": name, **({"kubeconfig": kubeconfig} if kubeconfig else {})}
     return clusters
+
+
+def split_prometheus(argument: str) -> tuple[str, str]:
+    """Return the pipeline, or "", and the URL, which may itself contain `=`."""
+    named = re.fullmatch(r"([^=:/]*)=(.*)", argument)
+    return (named[1], named[2]) if named else ("", argument)
+
+
+def parse_prometheus(arguments: Sequence[str], pipeline: Object) -> dict[str, str]:
+    urls = dict(map(split_prometheus, arguments))
+    if len(urls) < len(arguments) or not all(urls.values()):
+        raise BadSettings("--prometheus: name one URL, or one PIPELINE=URL for each pipeline")
+    for url in urls.values():
+        validate_pipeline({**pipeline, "metrics": {"url": url}})
+    return urls
+
+
+def split_label(argument: str) -> tuple[str, str, str]:
+    """Return the pipeline, or "", and the label's name and value. Raises BadSettings."""
+    parts = re.fullmatch(r"(?:([^=]*)=)?([A-Za-z_]\w*)=(.+)", argument, re.ASCII)
+    if parts is None:
+        raise BadSettings("--prometheus-label: write [PIPELINE=]NAME=VALUE, such as prod-eu=cluster=eu-1")
+    return parts[1] or "", parts[2], parts[3]
+
+
+def parse_labels(arguments: Sequence[str]) -> dict[str, Object]:
+    labels: dict[str, Object] = {}
+    for pipeline, name, value in map(split_label, arguments):
+        if labels.setdefault(pipeline, {}).setdefault(name, value) != value:
+            raise BadSettings(f"--prometheus-label: {name} has two values; write PIPELINE={name}=VALUE")
+    return labels
 
 
 def parse_gateway(gateway: str, implementation: str, hostname: str) -> GatewayChoice:
@@ -241,23 +309,26 @@ def check_combination(request: Request, *, commits: bool, is_dry_run: bool) -> N
         raise BadSettings("--commit cannot be combined with --dry-run")
     if commits and not request.has_checkout:
         raise BadSettings("--commit needs a checkout of the source; run init in one")
+    if request.applies and request.sync_clusters:
+        raise BadSettings("--sync-context cannot be combined with --apply, which needs no sync tool")
     if request.approves_once and (request.automatic or not request.proposes_policies):
         raise BadSettings("--approve-once cannot be combined with --automatic or --no-policy")
     for flag, is_set in (
         ("--automatic", request.automatic),
         ("--approve-once", request.approves_once),
         ("--apply", request.applies),
+        ("--sync-context", bool(request.sync_clusters)),
     ):
         if is_set and not request.clusters:
             raise BadSettings(f"{flag} needs a cluster; add --context")
-    if not request.proposes_policies and (request.automatic or request.gateway != GatewayChoice()):
-        raise BadSettings("--no-policy cannot be combined with --automatic, --gateway or --hostname")
-    if not request.proposes_policies and request.frontends:
-        raise BadSettings("--no-policy cannot be combined with --frontend")
-    if not request.proposes_policies and request.spare_gpus is not None:
-        raise BadSettings("--no-policy cannot be combined with --spare-gpus")
-    if not request.proposes_policies and request.accepts_downtime:
-        raise BadSettings("--no-policy cannot be combined with --accept-downtime")
+    for flag, is_set in (
+        ("--automatic, --gateway or --hostname", request.automatic or request.gateway != GatewayChoice()),
+        ("--frontend", bool(request.frontends)),
+        ("--spare-gpus", request.spare_gpus is not None),
+        ("--accept-downtime", request.accepts_downtime),
+    ):
+        if is_set and not request.proposes_policies:
+            raise BadSettings(f"--no-policy cannot be combined with {flag}")
 
 
 _OPTION_BY_SETTING = {

@@ -27,17 +27,22 @@ class Notes:
     to_do: list[str] = field(default_factory=list)
 
 
+def check_pipeline_names(option: str, named: Collection[str], environments: Sequence[Environment]) -> None:
+    """Raise BadSettings if an option names a pipeline that does not exist."""
+    names = [environment.name for environment in environments]
+    if unknown := sorted(set(named) - {"", *names}):
+        raise BadSettings(
+            f"{option}: there is no pipeline {unknown[0]}; the pipelines are {', '.join(names)}"
+        )
+
+
 def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, Object]) -> dict[str, Object]:
     """Return the `cluster` setting of each pipeline that has one. Raises BadSettings for an unknown name.
 
     Pipelines that define the same workload cannot share a cluster. The one that the context's name mentions
     gets it, or else the first.
     """
-    names = [environment.name for environment in environments]
-    if unknown := sorted(clusters.keys() - {"", *names}):
-        raise BadSettings(
-            f"--context: there is no pipeline {unknown[0]}; the pipelines are {', '.join(names)}"
-        )
+    check_pipeline_names("--context", clusters, environments)
     assigned = {name: cluster for name, cluster in clusters.items() if name}
     context = text(at(clusters.get(""), "context"))
     taken: set[WorkloadKey] = set()
@@ -49,9 +54,12 @@ def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, 
 
 
 def complete_pipeline(
-    chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes
+    chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes, *, is_remote: bool = False
 ) -> Object:
-    """Return the settings of one pipeline. `chosen` has the fields that the user has decided."""
+    """Return the settings of one pipeline. `chosen` has the fields that the user has decided.
+
+    `is_remote` says that the service will run in another cluster.
+    """
     pipeline: Object = {"name": environment.name, **chosen}
     pipeline["source"] = {**mapping(chosen["source"]), "paths": [path or "." for path in environment.paths]}
     if environment.after:
@@ -75,7 +83,8 @@ def complete_pipeline(
     if cluster.crds:
         missing = [kind.kind for kind in kinds if kind.observed.definition not in ("", *cluster.crds)]
         notes.to_do += [f"Install the CRD and controller of {kind}." for kind in missing]
-    return pipeline | _namespace(chosen, environment, cluster, notes) | _metrics(chosen, cluster, notes)
+    pipeline |= _namespace(chosen, environment, cluster, notes)
+    return pipeline | _metrics(pipeline, cluster, notes, is_remote=is_remote)
 
 
 def _namespace(chosen: Object, environment: Environment, cluster: ClusterFacts, notes: Notes) -> Object:
@@ -90,8 +99,14 @@ def _namespace(chosen: Object, environment: Environment, cluster: ClusterFacts, 
     return {"defaultNamespace": "default"}
 
 
-def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes) -> Object:
+def _metrics(chosen: Object, cluster: ClusterFacts, notes: Notes, *, is_remote: bool) -> Object:
     urls = [] if "metrics" in chosen else cluster.prometheus_urls
+    if urls and is_remote:
+        notes.to_do.append(
+            f"The service runs in another cluster than {chosen['name']}, so it cannot use {urls[0]} there. "
+            f"Name an address that it can reach, with --prometheus {chosen['name']}=URL."
+        )
+        return {}
     if len(urls) == 1:
         notes.found.append(f"Prometheus is at {urls[0]}. From outside the cluster, use --prometheus.")
         return {"metrics": {"url": urls[0]}}
