@@ -94,6 +94,8 @@ class _Planner:
     """The sync objects as their parents apply them."""
     home: Object = field(default_factory=dict)
     """The cluster that the service will run in."""
+    followed: frozenset[str] = frozenset()
+    """The pipelines that `after` names."""
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -113,6 +115,7 @@ class _Planner:
             self._read_place(self.home)
         self.notes.assumed += describe_home(self.home, drafts)
         parsed = [parse_pipeline(draft) for draft in drafts]
+        self.followed = frozenset(text(name) for draft in drafts for name in sequence(draft.get("after")))
         workloads = {found.name: found.workloads for found in environments}
         labels = find_labels(parsed, workloads, self._read_facts, self.notes)
         facts: dict[ClusterSettings | None, ClusterFacts] = {}
@@ -465,6 +468,7 @@ class _Planner:
             self.request.approves_once,
             ask_prometheus(pipeline.metrics, source, cluster, unproposed),
             is_remote=self._is_remote(fields),
+            is_ordered="after" in fields or pipeline.name in self.followed,
         )
         options = {
             key: [

@@ -66,7 +66,7 @@ def examine(environment):
     return {check["check"]: f"{check['fine']}: {check['what']}" for check in checks}
 
 
-def test_a_workload_is_taken_from_a_central_tool_and_synced_by_it(environment):
+def deploy_remotely(environment):
     pipeline = environment.pipeline
     pipeline.overrides["cluster"] = {
         "context": "test",
@@ -78,13 +78,34 @@ def test_a_workload_is_taken_from_a_central_tool_and_synced_by_it(environment):
     environment.until(lambda: "ModelServing/chat" in environment.uids())
     environment.kthena.settle()
     environment.tool.resync()
+    return pipeline
+
+
+def test_an_output_that_would_deploy_to_another_cluster_cannot_be_accepted(environment):
+    pipeline = deploy_remotely(environment)
+    name_sync_cluster(environment)
+    assert pipeline("once").code == 0
+    environment.apply(*environment.shipped())
+    environment.tool.resync()
+    accepted = (
+        "Kustomization/old:kubeConfig"
+        if environment.tool.name == "flux"
+        else "Application/old:destination.name"
+    )
+    taken = pipeline("adopt", "--take", "--accept", accepted)
+    printed = " ".join((taken.out + taken.err).split())
+    assert (taken.code, "--accept" in printed) == (3, False), printed
+    assert "it deploys to another cluster than" in printed
+
+
+def test_a_workload_is_taken_from_a_central_tool_and_synced_by_it(environment):
+    pipeline = deploy_remotely(environment)
     before = environment.uids()
     assert "name it as `syncCluster`" in examine(environment)["sync"]
     assert pipeline("adopt", "--take").code == 3
 
     name_sync_cluster(environment)
-    accepted = "Kustomization/old:kubeConfig,Application/old:destination.name"
-    taken = pipeline("adopt", "--take", "--accept", accepted)
+    taken = pipeline("adopt", "--take")
     assert taken.code == 0, taken.out + taken.err
     (command,) = re.findall(r"kubectl --kubeconfig=\S+ --context=test delete .*", taken.out)
     subprocess.run(shlex.split(command), check=True)

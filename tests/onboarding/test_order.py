@@ -158,3 +158,12 @@ def test_bad_metrics_options_are_named(user, arguments):
     user.has(fleet("prod-eu", "prod-us"))
     refused = run("init", *arguments.split())
     assert (refused.code, f"{arguments.split()[0]}:" in refused.err) == (2, True), refused.err
+
+
+@slow
+@pytest.mark.parametrize("names", [("prod",), ("staging", "prod-eu", "prod-us")])
+def test_ordered_pipelines_let_a_running_rollout_finish(user, names):
+    user.has(fleet(*names))
+    user.init()
+    policies = [path.read_text() for path in Path().rglob("chat-rollout.yaml")]
+    assert ["onNewRevision: Wait" in policy for policy in policies] == [len(names) > 1] * len(names)

@@ -53,7 +53,9 @@ class NextSteps:
         for pipeline in self._pipelines:
             selection = self._selection(pipeline)
             if at(pipeline, "apply"):
-                yield "# Once only: kubectl create namespace gitops-rollout"
+                context = text(at(pipeline, "cluster", "context")) if self._pipelines[1:] else ""
+                kubectl = shlex.join(["kubectl", "--context", context]) if context else "kubectl"
+                yield f"# Once only: {kubectl} create namespace gitops-rollout"
                 if any(workload.live for workload in self.proposal.workloads):
                     yield f"# After this pass, take over the running objects: gitops-rollout adopt{selection}"
             yield f"gitops-rollout once{selection}"

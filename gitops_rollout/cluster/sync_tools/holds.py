@@ -114,7 +114,7 @@ class OwnerReviewer:
         for kind in () if is_finished or transfer.is_shared else unreadable:
             remedy = f"the {kind}s that may name it cannot be listed. Check them, and accept this"
             found.append(SyncHold(key_of(transfer.owner), kind, remedy))
-        holds = tuple(hold for hold in found if hold.id not in self.accepted_holds)
+        holds = tuple(hold for hold in found if not hold.can_accept or hold.id not in self.accepted_holds)
         obstacle = Obstacle.HELD if holds and not is_finished else None
         return replace(owner, holds=holds, obstacle=owner.obstacle or obstacle)
 

@@ -74,7 +74,7 @@ def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str
     if owner.holds:
         ids = ",".join(dict.fromkeys(hold.id for hold in owner.holds))
         lines = ["Do not remove it. First resolve the following:", *(f"- {hold}" for hold in owner.holds)]
-        if owner.obstacle is not None:
+        if owner.obstacle is not None and all(hold.can_accept for hold in owner.holds):
             lines.append(f"To go on without that, add to `adopt --take`: --accept {ids}")
         return "\n".join(lines)
     if owner.obstacle is not None:

@@ -70,6 +70,8 @@ class Capabilities:
     """The engines whose metrics Prometheus has, for the workloads about which it could be asked."""
     is_remote: bool = False
     """Whether the service runs in another cluster, and so reaches pods only through the API server."""
+    is_ordered: bool = False
+    """Whether the pipeline follows another one, or is followed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +108,7 @@ class Canary:
     """Whether it lacks room, and accepted downtime would make that room."""
     keeps_name: bool = field(default=False, kw_only=True)
     """Whether its strategy is Recreate."""
+    is_ordered: bool = field(default=False, kw_only=True)
 
     @property
     def has_auto_soak(self) -> bool:
@@ -260,6 +263,7 @@ def _single_step(
         automatic=capabilities.automatic and checks is not None,
         approves_once=capabilities.approves_once and checks is not None,
         has_cluster_proof=capabilities.observes,
+        is_ordered=capabilities.is_ordered,
         size=steps.total_size(kind, spec),
         notes=tuple(notes),
     )

@@ -47,9 +47,17 @@ def _strategy_lines(canary: Canary) -> Iterator[str]:
         yield from _capacity_lines(canary)
 
 
+def _succession_lines(canary: Canary) -> Iterator[str]:
+    # During a downtime, a correction must be able to replace a revision that loads.
+    if canary.is_ordered and not (canary.keeps_name or canary.capacity.accepts_downtime):
+        yield from _comment("A running rollout finishes first, so that later clusters can follow it.")
+        yield "onNewRevision: Wait"
+
+
 def _spec_lines(canary: Canary) -> Iterator[str]:
     yield f"workload: {canary.key.kind}/{canary.key.name}"
     yield from _strategy_lines(canary)
+    yield from _succession_lines(canary)
     if canary.is_autoscaled:
         yield "replicasFrom: Cluster"
     if canary.needs_manual_proof:
