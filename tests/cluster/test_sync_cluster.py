@@ -81,18 +81,15 @@ def deploy_remotely(environment):
     return pipeline
 
 
+# The stand-in for Flux ignores destinations, so its new Kustomizations would take the objects at once.
+@pytest.mark.parametrize("environment", ["argocd"], indirect=True)
 def test_an_output_that_would_deploy_to_another_cluster_cannot_be_accepted(environment):
     pipeline = deploy_remotely(environment)
     name_sync_cluster(environment)
     assert pipeline("once").code == 0
     environment.apply(*environment.shipped())
     environment.tool.resync()
-    accepted = (
-        "Kustomization/old:kubeConfig"
-        if environment.tool.name == "flux"
-        else "Application/old:destination.name"
-    )
-    taken = pipeline("adopt", "--take", "--accept", accepted)
+    taken = pipeline("adopt", "--take", "--accept", "Application/old:destination.name")
     printed = " ".join((taken.out + taken.err).split())
     assert (taken.code, "--accept" in printed) == (3, False), printed
     assert "it deploys to another cluster than" in printed

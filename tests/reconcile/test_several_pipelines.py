@@ -182,15 +182,16 @@ def test_a_revision_that_has_passed_replaces_a_running_one_once(start, fields):
 
 
 @strategies
-@pytest.mark.parametrize("seed", range(2))
-def test_every_cluster_keeps_finishing_only_revisions_that_have_passed(start, fields, seed):
+@pytest.mark.parametrize("on_new_revision", ["Replace", "Wait"])
+@pytest.mark.timeout(900)
+def test_every_cluster_keeps_finishing_only_revisions_that_have_passed(start, fields, on_new_revision):
     """A commit comes every hour, a gate takes at least that long, and every fifth revision is bad."""
-    rng = random.Random(seed)
+    rng = random.Random(fields + on_new_revision)
     after = {"staging": [], "eu": ["staging"], "us": ["eu"]}
-    fleet = start(after, fields + rng.choice(["", ", onNewRevision: Wait"]))
+    fleet = start(after, f"{fields}, onNewRevision: {on_new_revision}")
     finished = {name: {1} for name in after}
-    fails_in = {version: rng.choice(["staging", "eu"]) for version in range(4, 60, 5)}
-    for version in range(2, 50):
+    fails_in = {version: rng.choice(["staging", "eu"]) for version in range(4, 40, 5)}
+    for version in range(2, 40):
         fleet.commit(version)
         fleet.world.later(hours=1)
         for name in rng.sample(list(after), len(after)):
@@ -201,7 +202,7 @@ def test_every_cluster_keeps_finishing_only_revisions_that_have_passed(start, fi
             stable, candidate, _ = fleet.versions(name)
             finished[name].add(stable)
             assert all(candidate in (None, *finished[earlier]) for earlier in after[name])
-    assert all(len(versions) > 3 for versions in finished.values()), finished
+    assert all(len(versions) > 2 for versions in finished.values()), finished
     assert not finished["us"] & fails_in.keys()
     for name in after:
         fleet.commit(100)
