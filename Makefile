@@ -64,7 +64,7 @@ help:
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
 	@echo "make test-vllm    test the probe and the checks on real vLLM, without a GPU; installs 9 GB, needs Linux"
 	@echo "make test-node    run the built image, failing pods and the trial on a real kubelet; needs root and cgroup v1; option: RECORD=1"
-	@echo "make canary       roll out a good and a slow revision of real Dynamo under load; needs Linux"
+	@echo "make canary       roll out a good and a slow revision of real Dynamo under load, then three clusters; needs Linux"
 	@echo "make programs     cache kubectl, kustomize, helm, the API server, Gitea, Traefik, llama.cpp, Ollama and actionlint; needs micromamba"
 	@echo "make prometheus   cache Debian's Prometheus, VictoriaMetrics and OCI registry"
 	@echo "make browser      install Debian's Chromium for the dashboard tests"
@@ -179,6 +179,7 @@ dynamo: $(INSTALLED)
 
 canary: programs prometheus dynamo
 	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short tests/e2e/unattended_canary.py
+	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short tests/e2e/several_clusters.py
 
 programs apiserver forge gateway actionlint: $(INSTALLED)
 	$(BIN)/python -m tests.programs
