@@ -113,7 +113,7 @@ class EarlierEnvironments:
             if found.obstacle:
                 return Outcome(Result.PENDING, found.obstacle)
             # Without a warning, the annotation says that there is none.
-            return found.keys if found.keys or found.warning else Outcome(Result.PASSED, has_run=True)
+            return found.keys if found.keys or found.warning else Outcome(Result.PASSED)
 
         def ask_status(*_: object) -> Clearance:
             hold = self.find_hold(*subject)
@@ -191,12 +191,19 @@ class EarlierEnvironments:
         if isinstance(environment, str):
             return Counterparts(obstacle=environment, is_unreadable=True)
         missing = [workload_ref(other) for other in named or () if other not in environment.workloads]
-        # An annotation that does not fit another pipeline was written for those in `after`.
-        if named is None or (missing and name not in self.names):
+        is_for_others = missing and (
+            name not in self.names or self._has_earlier(name, named or (), commit, now)
+        )
+        if named is None or is_for_others:
             return self._infer_counterparts(name, environment, key, source)
         if missing:
             return Counterparts(obstacle=f"which has no {missing[0]}: correct {COUNTERPART_ANNOTATION}")
         return Counterparts(named)
+
+    def _has_earlier(self, name: str, keys: Sequence[WorkloadKey], commit: str, now: datetime) -> bool:
+        """Return whether a pipeline before `name` has these workloads. A shared base then means those."""
+        earlier = (self._list_workloads(other, commit, now) for other in list_earlier(self._graph, name))
+        return any(isinstance(found, Environment) and found.workloads.keys() >= {*keys} for found in earlier)
 
     def _infer_counterparts(
         self, name: str, environment: Environment, key: WorkloadKey, source: Source | None

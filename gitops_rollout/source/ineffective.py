@@ -193,7 +193,8 @@ def _counterpart_warnings(source: Source, pipeline: Pipeline | None) -> Iterator
         else:
             # A base that several environments share may carry entries for the others.
             awaited = pipeline.after if pipeline else ()
-            if not awaited or any(named.in_pipeline(name) is not None for name in awaited):
+            watched = (*awaited, *(pipeline.watched if pipeline else ()))
+            if not awaited or any(named.in_pipeline(name) is not None for name in watched):
                 continue
             message = (
                 f"`after` does not list {first_few(sorted(named.pipelines))}; write {' or '.join(awaited)}"

@@ -388,6 +388,23 @@ def test_a_workload_that_the_first_region_lacks_still_waits_for_staging(start):
     assert fleet.step("us", "embed")
 
 
+@pytest.mark.parametrize("counterpart", ["ms/small", "staging=ms/small", "staging=ms/small, eu=none"])
+def test_one_annotation_serves_all_regions(tmp_path, counterpart):
+    fleet = Fleet(World(tmp_path), CHAIN)
+    annotation = f"  annotations: {{gitops-rollout.io/counterpart: '{counterpart}'}}\nspec:"
+    for version in (1, 2):
+        spec = serving(image=f"engine:{version}").replace("spec:", annotation, 1)
+        files = {f"{name}/chat.yaml": spec for name in CHAIN}
+        fleet.world.commit({**files, "staging/chat.yaml": serving("small", f"engine:{version}")})
+        fleet.poll("staging", workload="small")
+        reports = [fleet.poll(name) for name in ("eu", "us")]
+    assert all("has not started" in report.closed for report in reports)
+    while fleet.step("staging", "small"):
+        pass
+    fleet.finish("eu")
+    assert fleet.step("us")
+
+
 def test_pipelines_with_repositories_of_their_own_read_each_other(tmp_path):
     fleet = Fleet(World(tmp_path), REGIONS)
     apart = tmp_path / "eu.git"

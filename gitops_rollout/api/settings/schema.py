@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from pydantic import Field, ValidationError, model_validator
 
 from gitops_rollout.api.json_values import Json, Object, with_at
+from gitops_rollout.api.pipeline_graph import list_watched
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import ChartRepositoryModel
 from gitops_rollout.api.settings.credentials_schema import (
@@ -361,9 +362,14 @@ def read_settings(value: Json, expand_home: Callable[[str], str] | None = None) 
     except ValidationError as error:
         problems = validation_problems(SettingsModel, error, "SETTINGS")
         raise BadSettings("\n".join(_format_problem(problem) for problem in problems)) from None
+    after = {pipeline.name: pipeline.after for pipeline in model.pipelines}
     return Settings(
         pipelines=tuple(
-            replace(_build_pipeline(pipeline), one_of_several=len(model.pipelines) > 1)
+            replace(
+                _build_pipeline(pipeline),
+                one_of_several=len(model.pipelines) > 1,
+                watched=tuple(list_watched(after, pipeline.name)),
+            )
             for pipeline in model.pipelines
         ),
         identity=Identity(model.identity.name, model.identity.mail),

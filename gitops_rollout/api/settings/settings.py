@@ -308,6 +308,8 @@ class Pipeline:
     chart_repositories: tuple[ChartRepository, ...] = ()
     sync_cluster: ClusterSettings | None = None
     """The cluster in which Flux or Argo CD runs; None: `cluster`."""
+    watched: tuple[str, ...] = ()
+    """The pipelines before and beside it, which follow from every pipeline's `after`."""
 
     @property
     def label(self) -> str:

@@ -117,6 +117,8 @@ def describe_result(attempt: AttemptRecord, after: State, subject: str, cli_targ
         label = "**Failed:**" if attempt.rejection.why == "failed" else "**Aborted:**"
         retry = f" To try it again, run `gitops-rollout gate retry {cli_target}`."
         return f"{label} {subject} {describe_setback(attempt)}.{returning}{retry}"
+    if any(entry.revision == attempt.revision for entry in after.queued):
+        return f"**Queued:** {subject} gets another gate if it passes the earlier pipelines."
     match after.phase:
         case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
             return f"**Replaced:** {subject} gave way to a rollout of {quote(after.offered or '')}."
