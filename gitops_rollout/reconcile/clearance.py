@@ -63,9 +63,7 @@ class ClearanceJudge:
             tuple(dict.fromkeys(objection.cause for objection in objections)),
             is_rejected=bool(failures),
             is_skipped=any(outcome.result is Result.SKIPPED for outcome in outcomes),
-            needs_decision=any(
-                outcome.result is Result.REJECTED or outcome.is_untested for outcome in outcomes
-            ),
+            needs_decision=any(outcome.needs_decision for outcome in outcomes),
         )
 
     def _list_objections(self, state: State, history: History, revision: Revision) -> list[_Objection]:
@@ -104,6 +102,8 @@ class ClearanceJudge:
         if isinstance(counterparts, Outcome):
             return [counterparts]
         record = self.read_record(name)
+        if not any(map(change.workload.pipeline.contains, change.commits)):
+            return [Outcome(Result.SKIPPED, "as a force push has removed this change's commit")]
         if not any(map(record.contains, change.commits)):
             message = f"whose source does not hold commit {change.commits[-1][:10]} yet"
             return [Outcome(Result.PENDING, message)]

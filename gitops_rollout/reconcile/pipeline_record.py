@@ -7,11 +7,13 @@ from functools import cached_property, partial
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.revision.references import rename_config_maps
 from gitops_rollout.output.attempts import AttemptRecord, read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
+from gitops_rollout.revision.changed_fields import FieldValues, read_fields
 from gitops_rollout.revision.config_maps import bind_config_maps
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import State
@@ -104,12 +106,14 @@ class WorkloadRecord:
             return None
         return next((state for _, state in self._lineage.states()), None)
 
-    def attempts_since(self, commit: str) -> Iterator[AttemptRecord]:
-        """Yield the attempts, newest first, up to the first that had ended before a source commit."""
+    def attempts_since(self, commit: str, earlier: int) -> Iterator[AttemptRecord]:
+        """Yield the attempts, newest first, with up to `earlier` that had ended before a source commit."""
         for attempt in read_attempts(self._lineage):
             yield attempt
             ended_at = (attempt.after or attempt.last).accepted.commit
             if attempt.after is not None and not self.pipeline.is_ancestor(commit, ended_at):
+                earlier -= 1
+            if not earlier:
                 return
 
     def revision(self, name: str) -> Revision | None:
@@ -125,6 +129,18 @@ class WorkloadRecord:
     def spec_at(self, commit: str) -> Spec | None:
         source = self.pipeline.source_at(commit)
         return source.specs.get(self.key) if source is not None else None
+
+    def read_values(self, revision: Revision | Spec) -> FieldValues:
+        """Read a revision as the source spells it, with the plain names of its ConfigMaps."""
+        plain_names = {version.copy_name: version.name for version in revision.config_maps}
+        text = rename_config_maps(revision.text, self.key.namespace, plain_names)
+        return read_fields(self.kind, text, revision.config_maps)
+
+    def values_at(self, commit: str) -> FieldValues | None:
+        source, spec = self.pipeline.source_at(commit), self.spec_at(commit)
+        if source is None or spec is None:
+            return None
+        return self.read_values(bind_config_maps(spec, partial(find_config_map, source, self.key.namespace)))
 
     def asks_for(self, commit: str, revision: Revision) -> bool:
         """Return whether the workload has this revision in a source commit."""

@@ -3,6 +3,7 @@
 Revision ids differ between environments, but source commits do not. Two revisions *correspond* if one source
 commit asks for both. The other pipeline's output branch records its attempts at corresponding revisions, and
 the newest that passed or failed gives the result. A failure counts only if it concerns the same change.
+Where each environment gets a commit of its own, equal values in the changed fields relate them instead.
 """
 
 from collections.abc import Iterable, Iterator
@@ -10,14 +11,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.own_counts import list_counts
-from gitops_rollout.kinds.revision.references import rename_config_maps
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
-from gitops_rollout.revision.changed_fields import Field, FieldValues, compare_fields, read_fields
+from gitops_rollout.revision.changed_fields import Field, FieldValues, align_names, compare_fields
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.check_verdict import single_line
@@ -38,6 +37,9 @@ class Result(Enum):
 
 FAILURES = (Result.FAILING, Result.REJECTED)
 _NOT_STARTED = "has not started this change"
+_EARLIER_ATTEMPTS = 10
+"""How far another pipeline may be ahead for its attempts to be found by their values."""
+_MAX_COMMITS = 50
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +51,12 @@ class Outcome:
     """Whether the other workload has passed with the change, rather than being unaffected by it."""
     is_untested: bool = False
     """Whether the change was meant for the other workload too, but no pod there has run it."""
+    is_stuck: bool = False
+    """Whether a pending outcome will not change by itself."""
+
+    @property
+    def needs_decision(self) -> bool:
+        return self.result is Result.REJECTED or self.is_untested or self.is_stuck
 
 
 @dataclass(frozen=True)
@@ -70,12 +78,11 @@ class Change:
 
     @cached_property
     def values(self) -> FieldValues:
-        return _read_values(self.workload, self.revision)
+        return self.workload.read_values(self.revision)
 
     @cached_property
     def fields(self) -> frozenset[Field]:
-        """The changed fields. Empty if only the content of ConfigMaps changes."""
-        return compare_fields(_read_values(self.workload, self.stable), self.values)
+        return compare_fields(self.workload.read_values(self.stable), self.values)
 
 
 @dataclass
@@ -85,31 +92,88 @@ class Trial:
     change: Change
     other: WorkloadRecord
     _shared_commits: dict[str, str | None] = field(default_factory=dict, init=False)
+    _values: dict[str, FieldValues | None] = field(default_factory=dict, init=False)
 
     @cached_property
     def outcome(self) -> Outcome:
+        return self._judge_by_values() or self._judge_by_commits()
+
+    def _judge_by_values(self) -> Outcome | None:
+        """Find the newest attempt that brought each value, unless our commit gave it to both workloads."""
+        change = self.change
+        then = self._read_commit(change.commits[0]) or {}
+        if all(then.get(own) == change.values.get(own) for own in change.fields):
+            return None
+        attempts = self.other.attempts_since(change.commits[0], _EARLIER_ATTEMPTS)
+        unknown, passes = set(change.fields), []
+        for attempt, outcome in _judge_attempts(attempts):
+            brought = self._list_brought(attempt) & unknown
+            if brought and outcome.result in FAILURES:
+                return outcome
+            if brought and (attempt.after is None or outcome.result is Result.PASSED):
+                unknown -= brought
+                passes.append(self._check_replicas(attempt) if outcome.result is Result.PASSED else outcome)
+            if not unknown:
+                return next(filter(None, passes), Outcome(Result.PASSED, has_run=True))
+        return None
+
+    def _judge_by_commits(self) -> Outcome:
         waiting = None
         is_retried = False
-        for attempt, is_undone in _mark_undone(self._attempts):
-            if not self._find_shared_commit(attempt.revision, attempt.first):
+        for attempt, outcome in _judge_attempts(self._attempts):
+            is_shared = self._find_shared_commit(attempt.revision, attempt.first) is not None
+            if not is_shared and not self._list_brought(attempt):
                 continue
-            outcome = Outcome(Result.REJECTED, "was rolled back") if is_undone else _judge_attempt(attempt)
-            if outcome.result is Result.PASSED and self._covers_change(attempt.revision):
+            is_covered = self._covers_change(attempt.revision)
+            if outcome.result is Result.PASSED and is_covered:
                 return self._judge_pass(attempt.revision)
             if outcome.result in FAILURES and not is_retried and self._is_same_change(attempt):
                 return outcome
-            is_retried = is_retried or (attempt.after is None and self._is_same_change(attempt))
-            if waiting is None and outcome.description:
-                waiting = Outcome(Result.PENDING, outcome.description)
-        state = self.other.state
-        is_returning = any(attempt.after is None and _is_rollback(attempt) for attempt in self._attempts)
-        if state is not None and not is_returning and self._covers_change(state.stable):
-            return self._judge_pass(state.stable)
+            if attempt.after is None and is_covered and self._is_same_change(attempt):
+                is_retried = True
+            if waiting is None and is_shared and outcome.description:
+                is_stuck = outcome.result is Result.REJECTED
+                waiting = Outcome(Result.PENDING, outcome.description, is_stuck=is_stuck)
+        if (stable := next(filter(self._covers_change, self._list_stables()), None)) is not None:
+            return self._judge_pass(stable)
         return waiting or self._judge_unstarted()
 
     @cached_property
     def _attempts(self) -> list[AttemptRecord]:
-        return list(self.other.attempts_since(self.change.commits[0]))
+        return list(self.other.attempts_since(self.change.commits[0], 1))
+
+    def _list_stables(self) -> list[str]:
+        """Return the stable revisions since our commit, unless a rollback puts them in doubt."""
+        rollbacks = list(filter(_is_rollback, self._attempts))
+        if self.other.state is None or any(attempt.after is None for attempt in rollbacks):
+            return []
+        former = (
+            attempt.first.stable
+            for attempt in self._attempts
+            if self.other.pipeline.is_ancestor(self.change.commits[0], attempt.first.accepted.commit)
+        )
+        return [self.other.state.stable, *(() if rollbacks else former)]
+
+    def _read_revision(self, name: str) -> FieldValues | None:
+        if name not in self._values:
+            revision = self.other.revision(name)
+            values = self.other.read_values(revision) if revision is not None else None
+            self._values[name] = values and align_names(values, self.change.values)
+        return self._values[name]
+
+    def _read_commit(self, commit: str) -> FieldValues | None:
+        if commit not in self._values:
+            values = self.other.values_at(commit)
+            self._values[commit] = values and align_names(values, self.change.values)
+        return self._values[commit]
+
+    def _list_brought(self, attempt: AttemptRecord) -> set[Field]:
+        """Return our changed fields that an attempt has changed to the same values."""
+        old, new = self._read_revision(attempt.first.stable), self._read_revision(attempt.revision)
+        if old is None or new is None:
+            return set()
+        change = self.change
+        return {own for own in change.fields if old.get(own) != new.get(own) == change.values.get(own)}
 
     def _find_shared_commit(self, name: str, state: State | None = None) -> str | None:
         """Return a commit that asks for both revisions. `state` says when the other one was offered."""
@@ -127,39 +191,31 @@ class Trial:
         return found
 
     def _covers_change(self, name: str) -> bool:
-        """Return whether a stable revision corresponds, and not because only its side was reverted."""
-        first = self.change.commits[0]
-        commit, revision = self._find_shared_commit(name), self.other.revision(name)
-        if commit is None or revision is None:
+        """Return whether a revision corresponds, and not because only its side was edited again."""
+        commit = self._find_shared_commit(name)
+        if commit is None:
             return False
-        completed_at = (
-            attempt.after.accepted.commit
-            for attempt in self._attempts
-            if attempt.revision == name and attempt.after is not None and _is_complete(attempt)
-        )
-        if commit == first or any(self.other.pipeline.is_ancestor(first, at) for at in completed_at):
+        then, now = self._read_commit(self.change.commits[0]), self._read_commit(commit)
+        if then is None or now is None:
             return True
-        if (spec := self.other.spec_at(first)) is None:
-            return True
-        dropped = compare_fields(read_fields(self.other.kind, spec.text), _read_values(self.other, revision))
-        return dropped.isdisjoint(self.change.fields)
+        return all(now.get(own) in (then.get(own), self.change.values.get(own)) for own in self.change.fields)
 
     def _is_same_change(self, attempt: AttemptRecord) -> bool:
         """Return whether an attempt brought our change, and not only one of its own."""
-        old, new = self.other.revision(attempt.first.stable), self.other.revision(attempt.revision)
-        if old is None or new is None:
+        old, new = self._read_revision(attempt.first.stable), self._read_revision(attempt.revision)
+        if old is None or new is None or self._list_brought(attempt):
             return True
-        values, change = _read_values(self.other, new), self.change
-        fields = compare_fields(_read_values(self.other, old), values)
-        if any(values.get(shared) == change.values.get(shared) for shared in fields & change.fields):
-            return True
-        may_overlap = not fields or not change.fields or not fields.isdisjoint(change.fields)
-        return may_overlap and not self._covers_change(old.id)
+        theirs = {each.path for each in compare_fields(old, new)}
+        ours = {each.path for each in self.change.fields}
+        may_overlap = not theirs or not ours or not theirs.isdisjoint(ours)
+        return may_overlap and not self._covers_change(attempt.first.stable)
 
     def _judge_unstarted(self) -> Outcome:
         change, state = self.change, self.other.state
         if change.is_newest and self.other.key in self.other.pipeline.source.refused:
             return Outcome(Result.PENDING, "has a spec that is refused")
+        if state is not None and self._find_shared_commit(state.stable) and state.offered is None:
+            return Outcome(Result.PENDING, "has dropped this change", is_stuck=True)
         has_seen = state is not None and self.other.pipeline.is_ancestor(
             change.commits[0], state.accepted.commit
         )
@@ -171,65 +227,59 @@ class Trial:
 
     def _judge_pass(self, name: str) -> Outcome:
         """Check that pods have run the change."""
-        change, other = self.change, self.other
+        change = self.change
         commit = self._find_shared_commit(name) or ""
-        before, after = other.spec_at(change.stable.commit), other.spec_at(commit)
-        if after is not None and (idle := self._list_idle_components(after.controls)):
-            description = f"has no replicas of {first_few(idle)}, so this change has not run there"
-            return Outcome(Result.PASSED, description, is_untested=True)
+        completed = (each for each in self._attempts if each.revision == name and _is_complete(each))
+        if untested := self._check_replicas(next(completed, None) or self.other.spec_at(commit)):
+            return untested
+        before, after = self._read_commit(change.stable.commit), self._read_commit(commit)
         if before is None or after is None:
             return Outcome(Result.PASSED)
-        values = read_fields(other.kind, after.text)
-        changed = compare_fields(read_fields(other.kind, before.text), values)
-        missing = {
-            shared for shared in change.fields - changed if values.get(shared) != change.values.get(shared)
-        }
-        if missing and (overridden := missing & self._list_shared_edits()):
-            names = first_few(sorted({path[-1] for path in overridden if path}))
+        unchanged = change.fields - compare_fields(before, after)
+        missing = {own for own in unchanged if after.get(own) != change.values.get(own)}
+        if overridden := self._select_shared_edits(missing):
+            names = first_few(sorted({own.path[-1] for own in overridden if own.path}))
             description = f"overrides or lacks the changed {names}, so this change has not run there"
             return Outcome(Result.PASSED, description, is_untested=True)
         return Outcome(Result.PASSED, has_run=bool(change.fields) and not missing)
 
-    def _list_idle_components(self, controls: Object) -> list[str]:
-        """Return the changed components that have pods here, but neither had nor have any there."""
+    def _check_replicas(self, run: AttemptRecord | Spec | None) -> Outcome | None:
+        """Object to changed components that have pods here, but had none in that run and have none there."""
         change, other = self.change, self.other
+        if run is None or other.state is None:
+            return None
+        controls = run.controls if isinstance(run, Spec) else run.last.accepted.controls
         own = list_counts(change.workload.kind, change.state.accepted.controls)
-        theirs = [
-            list_counts(other.kind, each)
-            for each in (controls, other.state.accepted.controls if other.state is not None else controls)
-        ]
-        return [
+        theirs = [list_counts(other.kind, each) for each in (controls, other.state.accepted.controls)]
+        idle = [
             name
             for name in sorted(changed_components(other.kind, change.stable.text, change.revision.text))
             if 0 not in (own.get(name), own.get(WHOLE))
             and all(0 in (counts.get(name), counts.get(WHOLE)) for counts in theirs)
         ]
+        description = f"has no replicas of {first_few(idle)}, so this change has not run there"
+        return Outcome(Result.PASSED, description, is_untested=True) if idle else None
 
-    def _list_shared_edits(self) -> set[Field]:
-        """Return the fields that were changed by commits which edit only files that both pipelines read."""
-        change = self.change
-        own, repository = change.workload.pipeline, change.workload.pipeline.repository
-        previous = change.stable
-        fields: set[Field] = set()
-        for revision in change.history.record(change.revision):
-            if not change.stable.number < revision.number <= change.revision.number:
-                continue
-            commit = revision.commit
-            is_later = commit != previous.commit and own.is_ancestor(previous.commit, commit)
-            if is_later and self.other.pipeline.contains(commit):
-                parent = repository.info(commit).parents[0]
-                own_files = own.list_inputs(commit) - self.other.pipeline.list_inputs(commit)
-                if all(repository.tree(commit, path) == repository.tree(parent, path) for path in own_files):
-                    sides = (_read_values(change.workload, side) for side in (previous, revision))
-                    fields |= compare_fields(*sides)
-            previous = revision
-        return fields
-
-
-def _read_values(workload: WorkloadRecord, revision: Revision) -> FieldValues:
-    """Read a revision as the source spells it, with the plain names of its ConfigMaps."""
-    plain_names = {version.copy_name: version.name for version in revision.config_maps}
-    return read_fields(workload.kind, rename_config_maps(revision.text, workload.key.namespace, plain_names))
+    def _select_shared_edits(self, fields: set[Field]) -> set[Field]:
+        """Return the fields whose last commit edited only files that both pipelines read."""
+        workload, other = self.change.workload, self.other.pipeline
+        own, repository = workload.pipeline, workload.pipeline.repository
+        commit = self.change.commits[:2][-1]
+        unknown, shared = set(fields), set()
+        for _ in range(_MAX_COMMITS):
+            is_new = bool(unknown) and not own.is_ancestor(commit, self.change.stable.commit)
+            parents = repository.info(commit).parents if is_new and own.contains(commit) else ()
+            old, new = map(workload.values_at, (parents[0], commit)) if parents else (None, None)
+            if old is None or new is None:
+                break
+            if (edited := unknown & compare_fields(old, new)) and other.contains(commit):
+                own_files = own.list_inputs(commit) - other.list_inputs(commit)
+                if all(
+                    repository.tree(commit, path) == repository.tree(parents[0], path) for path in own_files
+                ):
+                    shared |= edited
+            commit, unknown = parents[0], unknown - edited
+        return shared
 
 
 def _is_complete(attempt: AttemptRecord) -> bool:
@@ -242,8 +292,8 @@ def _is_rollback(attempt: AttemptRecord) -> bool:
     return is_effective and (attempt.revision in attempt.first.stables or attempt.first.held is not None)
 
 
-def _mark_undone(attempts: Iterable[AttemptRecord]) -> Iterator[tuple[AttemptRecord, bool]]:
-    """Yield the attempts that are no rollbacks, newest first, and whether a rollback has undone each."""
+def _judge_attempts(attempts: Iterable[AttemptRecord]) -> Iterator[tuple[AttemptRecord, Outcome]]:
+    """Judge the attempts that are no rollbacks, newest first. One that a rollback has undone has failed."""
     returned_to = ""
     for attempt in attempts:
         if _is_rollback(attempt):
@@ -251,7 +301,8 @@ def _mark_undone(attempts: Iterable[AttemptRecord]) -> Iterator[tuple[AttemptRec
             continue
         if _is_complete(attempt) and attempt.revision == returned_to:
             returned_to = ""
-        yield attempt, bool(returned_to) and _is_complete(attempt)
+        is_undone = bool(returned_to) and _is_complete(attempt)
+        yield attempt, Outcome(Result.REJECTED, "was rolled back") if is_undone else _judge_attempt(attempt)
 
 
 def _judge_attempt(attempt: AttemptRecord) -> Outcome:

@@ -11,7 +11,7 @@ from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.programs import program
-from tests.reconcile.support.fleet import CHAIN, PAIR, POLICIES, REGIONS, Fleet
+from tests.reconcile.support.fleet import CHAIN, PAIR, PATCH, POLICIES, REGIONS, Fleet, two_roles, with_args
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World
 
@@ -32,10 +32,6 @@ def pass_staging(fleet, version):
 
 def override(step):
     return Command(CommandKind.PROMOTE, step=step, override=True, reason="urgent")
-
-
-def with_args(*args):
-    return lambda spec: f"{spec}            args: {list(args)}\n"
 
 
 # A revision that may not start
@@ -122,6 +118,9 @@ def test_a_revert_ends_the_rollout_at_once(start, fields, revert):
         fleet.commit(1 if revert == "all" else 2)
     fleet.poll("eu")
     assert fleet.versions("eu")[2] != 3
+    if revert == "an earlier commit":  # its successor has not passed staging
+        fleet.finish("eu")
+        assert fleet.versions("eu") == (1, None, 1)
 
 
 FREEZE = (
@@ -422,13 +421,6 @@ def test_pipelines_with_repositories_of_their_own_read_each_other(tmp_path):
 # A change that has not run
 
 
-def two_roles(prefill, decode, prefill_replicas=1):
-    spec = serving(image=f"engine:{decode}", policy="steps")
-    role = spec[spec.index("    - name: decode") :].replace("decode", "prefill")
-    role = role.replace(f"engine:{decode}", f"prefill:{prefill}")
-    return spec + role.replace("replicas: 1", f"replicas: {prefill_replicas}")
-
-
 def test_a_role_without_replicas_in_staging_has_not_passed(tmp_path):
     def commit(*versions):
         fleet.world.commit(
@@ -455,24 +447,18 @@ def test_a_role_without_replicas_in_staging_has_not_passed(tmp_path):
 def test_a_change_of_the_base_that_staging_overrides_has_not_passed(tmp_path):
     program("kustomize")
     fleet = Fleet(World(tmp_path), PAIR)
-    patch = """\
-patches:
-- target: {name: chat}
-  patch: |
-    - {op: add, path: /spec/template/roles/0/entryTemplate/spec/containers/0/%s, value: %s}
-"""
     fleet.world.commit(
         {
             "base/kustomization.yaml": "resources: [chat.yaml]\n",
             "base/chat.yaml": serving(),
             "regions/kustomization.yaml": "resources: [../base]\n",
-            "staging/kustomization.yaml": "resources: [../base]\n" + patch % ("image", '"engine:0"'),
+            "staging/kustomization.yaml": "resources: [../base]\n" + PATCH % ("image", '"engine:0"'),
             "eu/kustomization.yaml": "resources: [../regions]\n",
         }
     )
     fleet.poll_all()
     # Files that staging does not read are not meant for it.
-    fleet.world.commit({"regions/kustomization.yaml": "resources: [../base]\n" + patch % ("args", "[a]")})
+    fleet.world.commit({"regions/kustomization.yaml": "resources: [../base]\n" + PATCH % ("args", "[a]")})
     assert fleet.step("eu")
     fleet.finish("eu")
     fleet.world.commit({"base/chat.yaml": serving(image="engine:2")})

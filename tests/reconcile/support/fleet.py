@@ -15,6 +15,23 @@ POLICIES = {
     "partition": "steps: [1, 50%, 100%]",
     "parallel": "strategy: Parallel, renames: Accepted, steps: [25%, 50%, 100%]",
 }
+PATCH = """\
+patches:
+- target: {name: chat}
+  patch: |
+    - {op: add, path: /spec/template/roles/0/entryTemplate/spec/containers/0/%s, value: %s}
+"""
+
+
+def with_args(*args):
+    return lambda spec: f"{spec}            args: {list(args)}\n"
+
+
+def two_roles(prefill, decode, prefill_replicas=1):
+    spec = serving(image=f"engine:{decode}", policy="steps")
+    role = spec[spec.index("    - name: decode") :].replace("decode", "prefill")
+    role = role.replace(f"engine:{decode}", f"prefill:{prefill}")
+    return spec + role.replace("replicas: 1", f"replicas: {prefill_replicas}")
 
 
 @dataclass

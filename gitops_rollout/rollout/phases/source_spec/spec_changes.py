@@ -285,12 +285,13 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
         return builder.note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
     has_own_object = state.candidate and not strategy_of(inputs.kind).one_object
-    if has_own_object or pacing.returns_in_rounds(inputs.kind, builder.history, state):
+    is_reverted = succession.is_held_revert(inputs, builder, wanted)
+    if has_own_object or is_reverted or pacing.returns_in_rounds(inputs.kind, builder.history, state):
         message = (
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
         builder = end_attempt(builder).with_state(origin=Origin(wanted.id)).note("DRAINS_FIRST", message)
-        is_routine = state.held is None and state.published.has_traffic
+        is_routine = state.held is None and state.published.has_traffic and not is_reverted
         return builder.with_state(superseded=builder.state.attempt) if is_routine else builder
     return offer_revision(builder, wanted) if state.held else _offer_from_source(inputs, builder, wanted)
 

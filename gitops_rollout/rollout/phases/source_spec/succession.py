@@ -118,7 +118,7 @@ def _reverts(inputs: PlanInput, builder: PlanBuilder, newest: Revision, entry: O
         return False
     if newest.number < revision.number:
         return True
-    return undoes(inputs.kind, history[builder.state.stable].text, revision.text, newest.text)
+    return undoes(inputs.kind, history[builder.state.stable], revision, newest)
 
 
 def _reverts_candidate(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> bool:
@@ -184,6 +184,12 @@ def why_successor_waits(inputs: PlanInput, builder: PlanBuilder, state: State, w
             "To start it now, abort this rollout"
         )
     return ""
+
+
+def is_held_revert(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> bool:
+    """Return whether `wanted` takes the candidate's change back, but may not start in its place."""
+    is_revert = wanted.id not in builder.state.stables and _reverts_candidate(inputs, builder, wanted)
+    return is_revert and builder.state.held is None and _find_start_hold(inputs, builder, wanted) is not None
 
 
 def _find_start_hold(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> Hold | None:
