@@ -3,12 +3,13 @@
 import pytest
 
 from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.mistakes import Mistake
 from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG
 from tests.simulate.support import mistake_sweep as sweep
 from tests.simulate.support.init_runs import INIT_REQUESTS
-from tests.simulate.support.runs import run_findings
+from tests.simulate.support.runs import SCENARIOS, prepare_simulation, run_findings
 
 pytestmark = pytest.mark.slow
 
@@ -102,3 +103,14 @@ def test_blind_rollback_keeps_the_pods_that_served():
 def test_random_mistakes_break_no_invariant(scenario, seed):
     faults = "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,changes,orders,late-people"
     assert run_findings(scenario, faults, seed) == []
+
+
+@pytest.mark.xfail(strict=True, reason="without proof, `drained` is merged before the gateway has the route")
+@pytest.mark.parametrize("seed", [126, 138])
+def test_frequent_commits_and_holds_cut_no_request(seed):
+    faults = Faults(changes=0.5, obstacles=0.15, orders=0.1, scaling=0.1)
+    simulation = prepare_simulation(SCENARIOS["init"], faults, seed)
+    simulation.chaos_steps = 250
+    for _ in simulation.snapshots():
+        pass
+    assert simulation.world.violations == []
