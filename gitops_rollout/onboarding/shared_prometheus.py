@@ -1,4 +1,4 @@
-"""Give each pipeline the labels of its own series, if several clusters share a Prometheus."""
+"""Find each pipeline's `metrics.matchLabels` for `init`, if several clusters share a Prometheus."""
 
 from collections.abc import Callable, Mapping, Sequence, Set
 

@@ -152,9 +152,10 @@ class SyncTools:
 def _narrow_to_pipeline(
     syncers: Mapping[ObjectName, Syncer], output: OutputSettings, destinations: frozenset[str]
 ) -> dict[ObjectName, Syncer]:
-    """Tell one pipeline's syncers from those of other clusters, which list objects of the same names.
+    """Mark the sync objects of a central Flux or Argo CD that deploy to this pipeline's cluster.
 
-    The output's syncers show which destination is the workloads' cluster. Other syncers lose their folders.
+    Those for other clusters list objects with the same names, so only the destination can decide. The right
+    destination is that of the sync objects which read our output. `folders` is cleared in all others.
     """
     own = {
         name: syncer

@@ -58,7 +58,7 @@ def list_places(pipelines: Sequence[Json]) -> list[Object]:
 
 
 def describe_home(home: Object, pipelines: Sequence[Json]) -> list[str]:
-    """Say where the service runs, if there is a choice."""
+    """Return a note that names the service's cluster, if the settings name other clusters too."""
     if "context" not in home or all(place == home for place in list_places(pipelines)):
         return []
     return [

@@ -129,7 +129,10 @@ def _choose_after(
 def _keep_existing(
     environments: Sequence[Environment], existing: Sequence[Pipeline], reordered: Collection[str]
 ) -> list[Environment]:
-    """Give the existing pipelines their present place and `after`. A new earlier stage is added to that."""
+    """Keep the order and `after` of the pipelines in the existing settings.
+
+    If the source has gained an earlier environment, such as staging, they also wait for that one.
+    """
     proposed = {environment.name: environment for environment in environments}
     new_stages = {name for name in proposed if not is_production(name) and environment_rank(name) is not None}
     new_stages -= {pipeline.name for pipeline in existing}
