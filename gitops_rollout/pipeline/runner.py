@@ -418,7 +418,7 @@ class PipelineRunner(PipelineParts):
             self.pipeline.after,
             read_status,
             pipeline=self.pipeline.name,
-            after={pipeline.name: pipeline.after for pipeline in self.settings.pipelines},
+            after=self.settings.after,
             read_record=RecordReader(self, self._other_clones).read,
         )
 

@@ -280,7 +280,7 @@ class ServiceJobs:
 
     def _update_board(self, runner: PipelineRunner, report: Report, tense: Tense = Tense.DID) -> None:
         options = self.active_settings.settings.pipeline_option(report.pipeline)
-        self.board.after = {pipeline.name: pipeline.after for pipeline in runner.settings.pipelines}
+        self.board.after = runner.settings.after
         self.board.record_pass(report, options, has_cluster=runner.cluster_observer is not None, tense=tense)
 
     def _is_on_board(self, name: str) -> bool:

@@ -399,6 +399,11 @@ class Settings:
     helm: str | None = None
     """The binary that renders charts; None: helm on PATH."""
 
+    @property
+    def after(self) -> dict[str, tuple[str, ...]]:
+        """Return each pipeline's `after` by its name."""
+        return {pipeline.name: pipeline.after for pipeline in self.pipelines}
+
     def pipeline_option(self, name: str) -> str:
         """Return the option, with a leading space, that a printed command needs to select a pipeline."""
         return f" --pipeline {name}" if len(self.pipelines) > 1 else ""

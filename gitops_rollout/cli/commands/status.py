@@ -108,11 +108,9 @@ def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, Rollou
             errors[selected.pipeline.name] = error
         else:
             formatter = selected.formatter(Tense.IS).for_report(report)
-            after = {pipeline.name: pipeline.after for pipeline in selected.settings.pipelines}
             # All earlier ones, so that a pipeline which lacks the workload does not separate the others.
-            statuses.append(
-                PipelineStatus(report, formatter, (*sorted(list_earlier(after, report.pipeline)),))
-            )
+            earlier = sorted(list_earlier(selected.settings.after, report.pipeline))
+            statuses.append(PipelineStatus(report, formatter, tuple(earlier)))
     return statuses, errors
 
 
