@@ -1,170 +1,125 @@
-"""Measure the probe's distance on real engines: `python -m tests.bench.changed_answers [MODEL [PATTERN]]`.
+"""Probe harmless and degraded revisions of real models with `gitops-rollout probe`, and count the verdicts.
 
-It needs gguf, numpy and huggingface_hub, and Ollama on the PATH or in the variable OLLAMA.
+Run it as `python -m tests.bench.changed_answers FOLDER`. It needs gguf, numpy and huggingface_hub.
 """
 
+import argparse
+import json
 import os
 import re
-import shutil
-import signal
 import subprocess
 import sys
-from collections import defaultdict
-from concurrent.futures import ThreadPoolExecutor
+from collections import Counter, defaultdict
 from contextlib import contextmanager
-from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
-import gguf
-import numpy as np
-import requests
+from tests.bench.revision_servers import serve
+from tests.bench.revisions import LLAMA_CPP, SETUPS, Revision, list_cases
 
-from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.probe.distance import LIMIT, PROMPTS, build_body, compare, read_answer
-from tests.servers import llama, real_weights
-from tests.servers.api_server import wait_until
-from tests.servers.ports import reserve_port
-
-_SYSTEM = "<|im_start|>system\nYou are a helpful AI assistant named SmolLM, trained by Hugging Face"
-_TURN = "<|im_start|>user\nPROMPT<|im_end|>\n<|im_start|>assistant\n"
+_OPTIONS = ("--timeout", "2m", "--set", "maxRatio: 20", "--set", "answerChanges: [noTools]")
+"""The cores may be busy. These models never call a tool, and asking for one would double the time."""
+_FLAGGED = ("failed", "changed")
 
 
-@dataclass(frozen=True)
-class Revision:
-    """The defaults are stable's."""
-
-    weights: str = "Q8_0"
-    noisy_layer: str = ""
-    rope_factor: float = 1
-    template: str = f"{_SYSTEM}<|im_end|>\n{_TURN}"
-    cache: str = "f16"
-    context: int = 2048
-    batch: int = 512
-    flash_attention: bool = True
-    slots: int = 1
+def probe(*arguments):
+    command = [sys.executable, "-m", "gitops_rollout", "probe", *map(str, arguments), "--output", "json"]
+    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert ended.stdout, ended.stderr
+    return {**json.loads(ended.stdout), "load": round(os.getloadavg()[0], 1)}
 
 
-REVISIONS = {
-    "harmless": {
-        "restart": Revision(),
-        "batch size 32": Revision(batch=32),
-        "two requests at once": Revision(slots=2),
-        "flash attention off": Revision(flash_attention=False),
-        "F16 weights": Revision(weights="F16"),
-        "8-bit KV cache": Revision(cache="q8_0"),
-    },
-    "degraded": {
-        "RoPE base times 10": Revision(rope_factor=10),
-        "RoPE base divided by 10": Revision(rope_factor=0.1),
-        "Q4_K_M weights": Revision(weights="Q4_K_M"),
-        "Q4_0 weights": Revision(weights="Q4_0"),
-        "one layer with 30 % noise": Revision(noisy_layer="blk.15."),
-        "4-bit KV cache": Revision(cache="q4_0"),
-        "system prompt dropped": Revision(template=_TURN),
-        "wrong chat template": Revision(template="### Instruction:\nPROMPT\n\n### Response:\n"),
-        "context cut to 512": Revision(context=512),
-    },
-    "harmless, but another prompt": {
-        "date in the template": Revision(template=f"{_SYSTEM}\nToday is 3 May 2026.<|im_end|>\n{_TURN}"),
-    },
-}
-_ON_LLAMA_CPP = "restart|flash|RoPE base times|Q4_0|wrong"
-"""To save time, Ollama gets only the other revisions. A PATTERN, such as `.`, runs its matches on both."""
-
-
-def add_noise(weights):
-    if weights.ndim == 1:
-        return weights
-    return weights + np.random.default_rng(1).normal(0, 0.3 * weights.std(), weights.shape)
-
-
-def write_weights(model, folder, revision):
-    full = folder / f"{revision.noisy_layer}F16.gguf"
-    path = folder / f"{revision.noisy_layer}{revision.weights}.gguf"
-    if not full.exists():
-        real_weights.write_model(model, full, revision.noisy_layer, add_noise)
-    if not path.exists():
-        real_weights.quantise(full, path, revision.weights)
-    if revision.rope_factor != 1:
-        path = shutil.copy(path, folder / "rope.gguf")
-        gguf.GGUFReader(path, "r+").fields["llama.rope.freq_base"].parts[-1][0] *= revision.rope_factor
-    return path
-
-
-def serve_llama(weights, revision, port):
-    # Jinja drops a template's last newline.
-    template = revision.template.replace("PROMPT", "{{ messages[-1].content }}") + "{{ '' }}"
-    options = f"-c {revision.context * revision.slots} -np {revision.slots} -ub {revision.batch}"
-    options += f" -ctk {revision.cache} -ctv {revision.cache} -fa {int(revision.flash_attention)}"
-    return llama.serve(weights, "127.0.0.1", port, *options.split(), "--jinja", "--chat-template", template)
+def choose_stable(setup):
+    """A recording halves the work, but on Ollama it includes truncated prompts that take minutes."""
+    return "recorded" if setup.engine == LLAMA_CPP else "live"
 
 
 @contextmanager
-def serve_ollama(weights, revision, port):
-    ollama = os.environ.get("OLLAMA") or shutil.which("ollama")
-    with TemporaryDirectory() as home:
-        Path(home, "Modelfile").write_text(
-            f'FROM {weights}\nTEMPLATE """{revision.template.replace("PROMPT", "{{ .Prompt }}")}"""\n'
-            f"PARAMETER num_thread 1\nPARAMETER num_batch {revision.batch}\n"
-        )
-        settings = {
-            "HOME": home,
-            "OLLAMA_HOST": f"127.0.0.1:{port}",
-            "OLLAMA_NO_CLOUD": "1",
-            "OLLAMA_CONTEXT_LENGTH": str(revision.context),
-            "OLLAMA_FLASH_ATTENTION": str(revision.flash_attention),
-            "OLLAMA_KV_CACHE_TYPE": revision.cache,
-            "OLLAMA_NUM_PARALLEL": str(revision.slots),
-        }
-        options = {"env": settings, "cwd": home, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        with subprocess.Popen([ollama, "serve"], process_group=0, **options) as process:
-            try:
-                wait_until(lambda: subprocess.call([ollama, "list"], **options) == 0)
-                subprocess.check_call([ollama, "create", "chat"], **options)
-                yield
-            finally:
-                os.killpg(process.pid, signal.SIGKILL)
+def provide_stable(setup, kind, folder):
+    """Yield the value of `--against`."""
+    if kind == "live":
+        with serve(setup, Revision(), folder) as url:
+            yield url
+        return
+    recording = folder / f"{setup.size}-{setup.engine}.json"
+    if not recording.exists():
+        with serve(setup, Revision(), folder) as url:
+            result = probe(url, "--record", recording, *_OPTIONS)
+        print(f"{setup}: recording, {result['seconds']} s, {result['summary']}", flush=True)
+        assert result["verdict"] == "passed", result
+    yield recording
 
 
-def collect_answers(port, slots):
-    def send(prompt):
-        body = {"model": "chat", **build_body(Api.CHAT, prompt)}
-        with requests.Session() as session:
-            session.trust_env = False
-            response = session.post(f"http://127.0.0.1:{port}/v1/chat/completions", json=body, timeout=900)
-        return prompt, read_answer([response.json()], "")
-
-    with ThreadPoolExecutor(slots) as pool:
-        return dict(pool.map(send, PROMPTS))
+def read_results(file):
+    lines = file.read_text().splitlines() if file.exists() else []
+    return {(result["case"], result["against"]): result for result in map(json.loads, lines)}
 
 
-def main(model="HuggingFaceTB/SmolLM2-360M-Instruct", pattern=""):
-    engines = {"Ollama": (serve_ollama, f"^(?!{_ON_LLAMA_CPP})"), "llama.cpp": (serve_llama, _ON_LLAMA_CPP)}
-    stable = {}
-    flags = defaultdict(list)
+def measure(cases, chosen_stable, folder, file):
+    for setup, group in groupby(cases, lambda case: case.setup):
+        kind = chosen_stable or choose_stable(setup)
+        missing = [case for case in group if (str(case), kind) not in read_results(file)]
+        if not missing:
+            continue
+        with provide_stable(setup, kind, folder) as stable:
+            for case in missing:
+                with serve(setup, case.revision, folder) as url:
+                    result = probe(url, "--against", stable, *_OPTIONS)
+                with file.open("a") as stream:
+                    entry = {"case": str(case), "label": case.label, "against": kind, **result}
+                    stream.write(json.dumps(entry) + "\n")
+                print(f"{case}: {describe(result)}, {result['seconds']} s", flush=True)
 
-    def run(serve, revision):
-        with reserve_port() as port, serve(write_weights(model, Path(folder), revision), revision, port):
-            return collect_answers(port, revision.slots)
 
-    def report(engine, kind, name, answers):
-        found = compare(stable[engine], answers)
-        flags[kind].append(found.distance > LIMIT)
-        means = ["none" if mean is None else f"{mean:.3f}" for mean in (found.short, found.long)]
-        print(engine, kind, name, *means, "flagged" if flags[kind][-1] else "passed", sep=" | ", flush=True)
+def time_restarts(cases, folder):
+    for setup in dict.fromkeys(case.setup for case in cases):
+        with serve(setup, Revision(), folder) as stable, serve(setup, Revision(), folder) as candidate:
+            result = probe(candidate, "--against", stable)
+        print(f"{setup}: {result['seconds']} s at load {result['load']}, {result['summary']}", flush=True)
 
-    with TemporaryDirectory() as folder:
-        for engine, (serve, chosen) in engines.items():
-            stable[engine] = run(serve, Revision())
-            if engine != "Ollama":
-                report(engine, "harmless", "replaced by Ollama", stable["Ollama"])
-            for kind, revisions in REVISIONS.items():
-                for name in filter(re.compile(pattern or chosen).search, revisions):
-                    report(engine, kind, name, run(serve, revisions[name]))
-    for kind, flagged in flags.items():
-        print(f"{kind}: {sum(flagged)} of {len(flagged)} flagged")
+
+def describe(result):
+    """Return the distances of the short and the long prompts, in bold if the revision was flagged."""
+    means = [found[length] for found in result["distances"].values() for length in ("short", "long")]
+    text = " / ".join(f"{mean:.3f}" for mean in means if mean is not None) or result["verdict"]
+    return f"**{text}**" if result["verdict"] in _FLAGGED else text
+
+
+def report(results):
+    rows = defaultdict(dict)
+    verdicts = defaultdict(Counter)
+    for case in list_cases():
+        result = results.get((str(case), choose_stable(case.setup)))
+        verdicts[case.label][result["verdict"] if result else "not run"] += 1
+        if result:
+            rows[case.label, case.name][case.setup] = describe(result)
+    print("| revision | label |", " | ".join(map(str, SETUPS.values())), "|")
+    for (label, name), cells in rows.items():
+        print(f"| {name} | {label} |", " | ".join(cells.get(setup, "") for setup in SETUPS.values()), "|")
+    for label, counts in verdicts.items():
+        flagged = sum(counts[verdict] for verdict in _FLAGGED)
+        print(f"{label}: {flagged} of {counts.total()} flagged", dict(counts))
+    for (case, kind), live in results.items():
+        if kind == "live" and (recorded := results.get((case, "recorded"))):
+            print(f"{case}: live {describe(live)}, recorded {describe(recorded)}")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path, help="keeps weights, recordings and results; a run resumes")
+    parser.add_argument("pattern", nargs="?", default="", help="selects cases, such as '135M Ollama: .*KV'")
+    parser.add_argument("--against", choices=("live", "recorded"), help="default: depends on the engine")
+    parser.add_argument("--time", action="store_true", help="only time a restart, with default options")
+    args = parser.parse_args()
+    folder = args.folder.resolve()
+    folder.mkdir(parents=True, exist_ok=True)
+    cases = [case for case in list_cases() if re.search(args.pattern, str(case))]
+    if args.time:
+        time_restarts(cases, folder)
+    else:
+        measure(cases, args.against, folder, folder / "results.jsonl")
+        report(read_results(folder / "results.jsonl"))
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()

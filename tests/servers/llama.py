@@ -62,13 +62,14 @@ def write_model(path):
 
 
 @contextmanager
-def serve(model, address, port, *options):
+def serve(model, address, port, *options, server=None):
     """Start the server, and wait until it has loaded the model. Yield its process.
 
-    With a folder of models, it is a router that starts a process for each model on demand.
+    With a folder of models, it is a router that starts a process for each model on demand. `server` is
+    the path of another build.
     """
     command = [
-        program("llama-server"),
+        server or program("llama-server"),
         "--models-dir" if Path(model).is_dir() else "-m",
         model,
         "--host",
