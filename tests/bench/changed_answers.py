@@ -15,23 +15,18 @@ from itertools import groupby
 from pathlib import Path
 
 from tests.bench.revision_servers import serve
-from tests.bench.revisions import LLAMA_CPP, SETUPS, Revision, list_cases
+from tests.bench.revisions import SETUPS, Revision, list_cases
 
 _OPTIONS = ("--timeout", "2m", "--set", "maxRatio: 20", "--set", "answerChanges: [noTools]")
-"""The cores may be busy. These models never call a tool, and asking for one would double the time."""
+"""The cores may be busy. These models never call a tool, and asking for one only takes time."""
 _FLAGGED = ("failed", "changed")
 
 
 def probe(*arguments):
-    command = [sys.executable, "-m", "gitops_rollout", "probe", *map(str, arguments), "--output", "json"]
+    command = [sys.executable, "-m", "gitops_rollout", "probe", *map(str, arguments), "-o", "json"]
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ended.stdout, ended.stderr
     return {**json.loads(ended.stdout), "load": round(os.getloadavg()[0], 1)}
-
-
-def choose_stable(setup):
-    """A recording halves the work, but on Ollama it includes truncated prompts that take minutes."""
-    return "recorded" if setup.engine == LLAMA_CPP else "live"
 
 
 @contextmanager
@@ -55,9 +50,8 @@ def read_results(file):
     return {(result["case"], result["against"]): result for result in map(json.loads, lines)}
 
 
-def measure(cases, chosen_stable, folder, file):
+def measure(cases, kind, folder, file):
     for setup, group in groupby(cases, lambda case: case.setup):
-        kind = chosen_stable or choose_stable(setup)
         missing = [case for case in group if (str(case), kind) not in read_results(file)]
         if not missing:
             continue
@@ -89,7 +83,7 @@ def report(results):
     rows = defaultdict(dict)
     verdicts = defaultdict(Counter)
     for case in list_cases():
-        result = results.get((str(case), choose_stable(case.setup)))
+        result = results.get((str(case), "recorded"))
         verdicts[case.label][result["verdict"] if result else "not run"] += 1
         if result:
             rows[case.label, case.name][case.setup] = describe(result)
@@ -108,7 +102,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="keeps weights, recordings and results; a run resumes")
     parser.add_argument("pattern", nargs="?", default="", help="selects cases, such as '135M Ollama: .*KV'")
-    parser.add_argument("--against", choices=("live", "recorded"), help="default: depends on the engine")
+    parser.add_argument("--against", choices=("live", "recorded"), default="recorded")
     parser.add_argument("--time", action="store_true", help="only time a restart, with default options")
     args = parser.parse_args()
     folder = args.folder.resolve()
