@@ -1,9 +1,11 @@
-"""The supported Python API: load specs, diff them, compute revision ids, and run a pass.
+"""The supported Python API: load specs, diff them, compute revision ids, probe a server, and run a pass.
 
 Later releases keep these names working. docs/reference/python-api.md has examples.
 """
 
-from collections.abc import Mapping
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -12,6 +14,7 @@ from pathlib import Path
 
 from gitops_rollout.api.controllers import parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.impact import Impact, Verdict
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.read_side import read_side
@@ -20,22 +23,30 @@ from gitops_rollout.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.kinds.registry import known_kinds
 from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
 from gitops_rollout.pipeline.single_pass import run_single_pass
+from gitops_rollout.probe.standalone.result import ProbeResult, ProbeVerdict
+from gitops_rollout.probe.standalone.run import Plan, is_url, probe_servers
+from gitops_rollout.probe.standalone.servers import Server
+from gitops_rollout.probe.standalone.settings import read_settings
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.revision import identity
 
 __all__ = [
     "BadSettings",
     "Impact",
+    "ProbeResult",
+    "ProbeVerdict",
     "Problem",
     "Refused",
     "Report",
     "RolloutError",
+    "Server",
     "Spec",
     "Specs",
     "Verdict",
     "WorkloadKey",
     "diff",
     "load_specs",
+    "probe",
     "revision_id",
     "run_pass",
 ]
@@ -85,6 +96,47 @@ def revision_id(spec: Spec) -> str:
     """Return the id that a pass gives this spec when it first records it. Respelling does not change it."""
     (kind,) = (kind for kind in known_kinds().values() if kind.kind == spec.key.kind)
     return identity.revision_id(identity.revision_digest(kind.canonical(spec.text)))
+
+
+def probe(  # noqa: PLR0913  # all but one are optional keywords
+    server: Server | str,
+    *,
+    against: Server | str | PathLike[str] | None = None,
+    record: str | PathLike[str] | None = None,
+    settings: Mapping[str, Json] | None = None,
+    requests: str | PathLike[str] | None = None,
+    models: Sequence[str] = (),
+    load_models: bool = False,
+    risky_requests: bool = False,
+    wait: float = 0,
+    on_progress: Callable[[str], None] = lambda _stage: None,
+) -> ProbeResult:
+    """Test a running server, as the command `probe` does. `against` is another server, or a recording.
+
+    `settings` has fields of a policy's probe, and `wait` is in seconds. Raises BadSettings for a bad URL,
+    setting or file. A server that cannot be reached is a verdict.
+    """
+    if isinstance(against, str) and is_url(against):
+        against = Server(against)
+    plan = Plan(
+        candidate=Server(server) if isinstance(server, str) else server,
+        stable=against if against is None or isinstance(against, Server) else Path(against),
+        probe=read_settings(settings or {}, None if requests is None else Path(requests)),
+        record=None if record is None else Path(record),
+        models=[models] if isinstance(models, str) else models,
+        loads_models=load_models,
+        takes_risks=risky_requests,
+        wait=wait,
+        on_progress=on_progress,
+    )
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        pass
+    else:  # the probe needs an event loop of its own, and a notebook already runs one
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(probe_servers, plan).result()
+    return probe_servers(plan)
 
 
 def run_pass(config: str | PathLike[str], pipeline: str | None = None) -> Report:

@@ -14,7 +14,7 @@ app = typer.Typer(
     no_args_is_help=True,
     epilog="Run `gitops-rollout COMMAND --help` for a command's options and examples.\n\n"
     "Exit codes: 0 success, 1 error, 2 bad usage or settings, 3 some input was refused, "
-    "4 something would restart.",
+    "4 something would restart, 5 to 7 a verdict of probe.",
     context_settings={"help_option_names": ["-h", "--help"]},
     pretty_exceptions_enable=False,
     rich_markup_mode="rich",
@@ -43,6 +43,9 @@ def main(
     You commit specs to the source. Each pass publishes them to the output branch, which Argo CD or Flux
     applies. A change that restarts pods is published in steps, and you approve a step by merging its gate, a
     pull request.
+
+    To compare two running servers, without any set-up:
+      gitops-rollout probe NEW_URL --against OLD_URL
 
     To get started:
       gitops-rollout init

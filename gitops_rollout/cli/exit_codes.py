@@ -17,5 +17,11 @@ class ExitCode(IntEnum):
     """Some input was refused; everything else was processed."""
     RESTARTS = 4
     """`diff --exit-code`, `doctor upgrade`: something would restart."""
+    PROBE_FAILED = 5
+    """`probe`: the server fails a test."""
+    ANSWERS_CHANGED = 6
+    """`probe`: its answers are sound, but unlike stable's."""
+    UNDECIDED = 7
+    """`probe`: the servers answer, but allow no verdict."""
     INTERRUPTED = 130
     """Interrupted by Ctrl-C: 128 + SIGINT, as shells report it."""

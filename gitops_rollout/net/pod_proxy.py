@@ -16,5 +16,6 @@ class PodProxy:
     """The name in the server's certificate, if it is not that of the URL."""
     http_proxy: str | None = field(default=None, repr=False)
 
-    def url(self, pod: str, port: int, path: str) -> str:
-        return f"{self.pods_url}/{pod}:{port}/proxy{path}"
+    def url(self, pod: str, port: int, path: str, *, uses_tls: bool = False) -> str:
+        """With `uses_tls`, the API server speaks HTTPS to the pod, and does not verify its certificate."""
+        return f"{self.pods_url}/{'https:' if uses_tls else ''}{pod}:{port}/proxy{path}"

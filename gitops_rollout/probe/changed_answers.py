@@ -20,7 +20,7 @@ from gitops_rollout.probe.distance import (
     compare,
 )
 from gitops_rollout.probe.replies import Pair, describe_fault, excerpt, quote
-from gitops_rollout.rollout.state.facts import Finding
+from gitops_rollout.rollout.state.facts import Distance, Finding, Sample
 
 _ASKS_FOR_MERGE = True
 """If False, the distance is only evidence in the probe's result."""
@@ -38,7 +38,8 @@ class AnswerComparer:
     with_long_prompts: bool
     _changes: list[str] = field(default_factory=list)
     _notes: list[str] = field(default_factory=list)
-    _samples: list[tuple[float, str]] = field(default_factory=list)
+    _samples: list[Sample] = field(default_factory=list)
+    _distances: list[Distance] = field(default_factory=list)
     _needs_merge: bool = False
 
     def add_to(self, passed: Finding, answered: Mapping[str, Judgement]) -> Finding:
@@ -55,11 +56,13 @@ class AnswerComparer:
                 skipped.setdefault(obstacle, []).append(excerpt(model))
         for obstacle, models in skipped.items():
             self._notes.append(f"log-probabilities not compared for {first_few(models)}: {obstacle}")
-        samples = tuple(sample for _, sample in sorted(self._samples, reverse=True)[:_MAX_SAMPLES])
+        samples = sorted(self._samples, key=lambda sample: (sample.distance, str(sample)), reverse=True)
         return replace(
             passed,
             description="; ".join((*self._changes, passed.description, *self._notes)),
-            samples=samples or passed.samples,
+            samples=tuple(map(str, samples[:_MAX_SAMPLES])) or passed.samples,
+            answers=tuple(samples) or passed.answers,
+            distances=tuple(self._distances),
             answers_changed=self._needs_merge and _ASKS_FOR_MERGE,
         )
 
@@ -128,6 +131,7 @@ class AnswerComparer:
         return answers
 
     def _report(self, model: str, served: Judgement, comparison: Comparison, limit: float) -> None:
+        self._distances.append(Distance(excerpt(model), comparison.short, comparison.long, limit))
         subject = f"the answers of {excerpt(model)}"
         figures = f"distance {comparison.distance:.3f}, limit {limit:.3f}"
         figures += ", short prompts only" if comparison.long is None else ""
@@ -151,6 +155,4 @@ class AnswerComparer:
             question = (
                 "after a long text: " if prompt.is_long else ""
             ) + f'"{quote(prompt.question(served.api))}"'
-            self._samples.append(
-                (distance, f'{question} stable: "{old}"; candidate: "{new}" (distance {distance:.2f})')
-            )
+            self._samples.append(Sample(question, f'"{old}"', f'"{new}"', distance))

@@ -1,4 +1,4 @@
-"""The facts about a rollout that decide how far one run of the probe may go."""
+"""The facts about a rollout, or about two servers, that decide how far one run of the probe may go."""
 
 from dataclasses import dataclass
 
@@ -19,3 +19,7 @@ class Circumstances:
     """The share of the load test's requests that may fail."""
     shares_cache: bool = False
     """Whether both revisions use one external KV cache, so that one could read the other's prompt from it."""
+    spares_schema: bool = False
+    """Whether no pod may get a JSON schema."""
+    spares_idle_models: bool = False
+    """Whether no pod may be made to load a model."""

@@ -17,20 +17,23 @@ from threading import Event
 from typing import Any
 
 from aiohttp import (
+    ClientConnectorCertificateError,
     ClientConnectorError,
     ClientError,
     ClientSession,
+    ClientSSLError,
     ClientTimeout,
     ConnectionTimeoutError,
 )
 from yarl import URL
 
 from gitops_rollout.api.json_values import at
+from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.net.connector import OneShotConnector
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.probe.engines import Guard
 from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
-from gitops_rollout.probe.replies import Ending, Pair, Reply, _parse_json, parse_reply
+from gitops_rollout.probe.replies import Ending, Pair, Reply, _parse_json, excerpt, parse_reply
 from gitops_rollout.probe.targets import Target
 
 MAX_RESPONSE_BYTES, MAX_RESPONSE_LINES = 4 * 2**20, 50_000
@@ -86,6 +89,10 @@ class PodClient:
             self.cancelled.wait(_PAUSE_SECONDS * _SERVER_ERROR_PAUSES)
         return replies
 
+    def get(self, api: Api) -> Reply:
+        """Send one GET request to the candidate."""
+        return asyncio.run(self._send_all([(self.candidate, Call(api))]))[0]
+
     async def _send_both(self, stable_call: Call, candidate_call: Call) -> Pair:
         stable = None if stable_call.is_skipped else self.stable
         calls = ((stable, replace(stable_call, is_for_stable=True)), (self.candidate, candidate_call))
@@ -94,15 +101,16 @@ class PodClient:
 
     async def _send_all(self, calls: Sequence[tuple[Target, Call]]) -> list[Reply]:
         headers = {"User-Agent": "gitops-rollout-probe", "Accept-Encoding": "identity"}
-        headers |= {"Authorization": f"Bearer {self.key}"} if self.key else {}
         async with ClientSession(
             connector=OneShotConnector(), headers=headers, trust_env=False, auto_decompress=False
         ) as session:
             return await asyncio.gather(*(self._call_safely(session, pod, call) for pod, call in calls))
 
     async def _call_safely(self, session: ClientSession, target: Target, call: Call) -> Reply:
-        guard = self._guards.setdefault(target, Guard(target.engine))
-        return await guard.send(call, partial(self._call, session, target))
+        new_guard = Guard(target.engine, may_load=target.may_load, takes_logprobs=target.takes_logprobs)
+        return await self._guards.setdefault(target, new_guard).send(
+            call, partial(self._call, session, target)
+        )
 
     async def _call(self, session: ClientSession, target: Target, call: Call) -> Reply:
         # The API server would take the engine's key for its own credential, and remove it.
@@ -123,9 +131,11 @@ class PodClient:
         total = _LOAD_SECONDS if call.loads else self.timeout
         # Only the first request, a GET, can show that the API server's own connection is blocked.
         timeout = ClientTimeout(total=connect if proxy and method == "GET" else total, sock_connect=connect)
+        key = target.key or self.key
+        route = _route(target, call, proxy, key)
         try:
             async with session.request(
-                method, json=call.body, allow_redirects=False, timeout=timeout, **_route(target, call, proxy)
+                method, json=call.body, allow_redirects=False, timeout=timeout, **route
             ) as response:
                 status = response.status
                 async for chunk in response.content.iter_any():
@@ -133,6 +143,9 @@ class PodClient:
                     arrivals += [time.monotonic() - started] * chunk.count(b"\n")
                     if len(body) > MAX_RESPONSE_BYTES or len(arrivals) > MAX_RESPONSE_LINES:
                         return Reply(Ending.TOO_LONG, status)
+        except ClientConnectorCertificateError as error:
+            cause = getattr(error.certificate_error, "verify_message", "")
+            return Reply(Ending.UNTRUSTED, 0, error=excerpt(cause))
         except (ClientError, OSError, ValueError) as error:
             return Reply(_classify(error), status, time.monotonic() - started)
         seconds, text = time.monotonic() - started, body.decode(errors="replace")
@@ -143,7 +156,7 @@ class PodClient:
             text = self.mask(text)
         lines = list(zip([*arrivals, seconds], text.split("\n"), strict=True))
         reply = parse_reply(call.api, status, lines, seconds)
-        if call.question is None or len(self.key) < MIN_KEY_LENGTH:
+        if call.question is None or len(key) < MIN_KEY_LENGTH:
             return reply
         return replace(
             reply,
@@ -154,10 +167,12 @@ class PodClient:
         )
 
     def mask(self, text: str) -> str:
-        """Remove the API key, also in the spellings of JSON."""
-        escaped = json.dumps(self.key)[1:-1]
-        for spelling in (self.key, escaped, escaped.replace("/", "\\/")) if self.key else ():
-            text = text.replace(spelling, "***")
+        """Remove the API keys, also in the spellings of JSON."""
+        keys = {self.key, self.candidate.key, self.stable.key if self.stable else ""} - {""}
+        for key in sorted(keys, key=len, reverse=True):
+            escaped = json.dumps(key)[1:-1]
+            for spelling in (key, escaped, escaped.replace("/", "\\/")):
+                text = text.replace(spelling, "***")
         return text
 
 
@@ -165,14 +180,20 @@ def _is_out_of_time(call: Call, seconds: float) -> bool:
     return seconds - call.extra_seconds > (_MAX_SECONDS_FOR_SUSPECT if call.is_for_suspect else MAX_SECONDS)
 
 
-def _route(target: Target, call: Call, proxy: PodProxy | None) -> dict[str, Any]:
+def _route(target: Target, call: Call, proxy: PodProxy | None, key: str) -> dict[str, Any]:
     """Return the arguments of a request that decide its way to the pod."""
     headers = {_PREFILL_HEADER: target.prefill} if target.prefill else {}
+    tls = target.tls
     if proxy is None:
-        url = URL.build(scheme="http", host=target.address, port=target.port, path=call.api.value)
-        return {"url": url, "headers": headers}
+        origin = URL.build(scheme="https" if tls else "http", host=target.address, port=target.port)
+        return {
+            "url": origin.with_path(target.path + call.api.value, encoded=True),
+            "headers": headers | ({"Authorization": f"Bearer {key}"} if key else {}),
+            "proxy": target.http_proxy,
+            **({"ssl": tls.context, "server_hostname": tls.server_name} if tls else {}),
+        }
     return {
-        "url": proxy.url(target.pod, target.port, call.api.value),
+        "url": proxy.url(target.pod, target.port, call.api.value, uses_tls=tls is not None),
         "headers": {**proxy.headers, **headers},
         "ssl": proxy.tls,
         "server_hostname": proxy.server_name,
@@ -181,6 +202,8 @@ def _route(target: Target, call: Call, proxy: PodProxy | None) -> dict[str, Any]
 
 
 def _classify(error: Exception) -> Ending:
+    if isinstance(error, ClientSSLError):
+        return Ending.BROKEN
     if isinstance(error, ClientConnectorError):
         is_refused = isinstance(error.os_error, ConnectionRefusedError)
         return Ending.REFUSED if is_refused else Ending.UNREACHABLE

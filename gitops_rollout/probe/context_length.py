@@ -10,6 +10,7 @@ from gitops_rollout.probe.conversation import _Conversation
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS, _tell_story
 from gitops_rollout.probe.reading import _build_body
+from gitops_rollout.probe.remedies import advise_setting
 from gitops_rollout.probe.replies import Pair, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -106,6 +107,7 @@ class ContextComparer:
     def _judge(self, model: str, change: str, setting: str, *, is_allowed: bool) -> Finding | None:
         description = f"{excerpt(model)}: the candidate {change}"
         if not is_allowed:
-            return Finding(Answer.NO, f"{description}; if that is intended, write {setting}")
+            remedy = advise_setting(self.conversation.probe, setting)
+            return Finding(Answer.NO, f"{description}; if that is intended, {remedy}")
         self.warnings.append(description)
         return None

@@ -29,6 +29,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.form_comparison import describe_leak
 from gitops_rollout.probe.grading import SOUND, find_garbage
+from gitops_rollout.probe.remedies import advise_setting, choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, describe_miss, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -56,11 +57,6 @@ _BUILT_IN: Sequence[tuple[Api, Object]] = (
 )
 """A model's list entry does not tell its kind, so these are tried in order until one fits."""
 _MADE_UP_MODEL = "gitops-rollout-no-such-model"
-_KEY_REMEDY = "name a file with its current API key under cluster.probeKeys in the settings"
-_NETWORK_REMEDY = (
-    "run the service in the cluster, and let network policies admit it to the pod's port, "
-    "also its own (in the chart: networkPolicy.extraEgress)"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,18 +143,21 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     is_hopeless = len(pairs) > 1 and all(describe_fault(pair.stable, expect) for pair in pairs)
     if len(pairs) < _PAIRS and not is_hopeless:
         return None
-    return _both_fail(request, next((pair for pair in reversed(pairs) if problem(pair.stable)), last))
+    shown = next((pair for pair in reversed(pairs) if problem(pair.stable)), last)
+    return _both_fail(probe, request, shown)
 
 
 def describe_problem(request: ProbeRequest, reply: Reply) -> str:
     return describe_fault(reply, request.expect) or describe_miss(reply, request.api, request.expect)
 
 
-def _both_fail(request: ProbeRequest, shown: Pair) -> Judgement:
-    stable, candidate = (describe_problem(request, _without_varying_text(reply)) for reply in shown)
+def _both_fail(probe: Probe, request: ProbeRequest, shown: Pair) -> Judgement:
+    replies = shown if probe.is_standalone else map(_without_varying_text, shown)
+    stable, candidate = (describe_problem(request, reply) for reply in replies)
     reason = f"stable {stable or 'answers'}" + (candidate and f", and the candidate {candidate}")
     if stable and stable == candidate:
-        reason = f"each pod {stable}"
+        servers = "the server" if shown.stable.is_stand_in else "each server"
+        reason = f"{servers if probe.is_standalone else 'each pod'} {stable}"
     return Judgement(Outcome.BOTH_FAIL, shown, f"{request.name}: {reason}")
 
 
@@ -333,11 +332,12 @@ def _describe_loss(probe: Probe, models: Sequence[str], listings: Pair) -> str:
     elif candidate.models and len(models) <= _MAX_RENAMES:
         line = f"ignoredModels: {json.dumps([*probe.ignored_models, *lost], ensure_ascii=False)}"
     else:
-        line = "renamedModels or ignoredModels"
+        line = ""
     listed = {name for model in (*stable.models, *candidate.models) for name in _spellings(model)}
     unmatched = [name for rename in probe.renamed_models for name in rename if name not in listed]
     hint = f" (renamedModels names {first_few(unmatched)}, which neither lists)" if unmatched else ""
-    return f"lacks {first_few(lost)}{hint}; if that is intended, write {line}"
+    remedy = advise_setting(probe, line) if line else "write renamedModels or ignoredModels"
+    return f"lacks {first_few(lost)}{hint}; if that is intended, {remedy}"
 
 
 def is_sound(reply: Reply) -> bool:
@@ -422,20 +422,26 @@ def _without_varying_text(reply: Reply) -> Reply:
     return reply if reply.status in (400, 404, 422) else replace(reply, error="")
 
 
-def _conclude(judgement: Judgement, remedy: str = "") -> Finding:
+def _conclude(probe: Probe, judgement: Judgement, remedy: str = "") -> Finding:
     if judgement.outcome is Outcome.FAILED:
         return Finding(Answer.NO, judgement.reason)
     stable = judgement.pair.stable
+    remedies = choose_remedies(probe)
+    is_broken = False
     if any(reply.withheld is Withheld.UNKNOWN_KIND for reply in judgement.pair):
-        remedy = f"let the pod answer GET {Api.MODEL_INFO} at the route's port, or remove the probe"
+        remedy = remedies.no_model_info
     elif judgement.outcome is Outcome.UNREACHABLE:
-        remedy = _NETWORK_REMEDY
+        remedy = remedies.no_network
     elif stable.status in (401, 403):
-        remedy = _KEY_REMEDY
+        remedy = remedies.no_key
     elif stable.ending is Ending.REFUSED:
-        remedy = f"check the port that the route names, and {_NETWORK_REMEDY}"
+        remedy = remedies.wrong_port
+    elif stable.ending is Ending.UNTRUSTED:
+        remedy = remedies.untrusted
     elif stable.ending is Ending.TIMED_OUT:
         remedy = "if it is only busy, raise the probe's timeout"
     elif stable.ending is Ending.BROKEN and not stable.status:
-        remedy = "the probe speaks plain HTTP; if a mesh or the engine requires TLS, allow that or remove it"
-    return Finding(Answer.UNKNOWN, f"{judgement.reason}; {remedy}")
+        remedy = remedies.no_http
+    else:
+        is_broken = stable.status != 429 and not stable.withheld
+    return Finding(Answer.UNKNOWN, f"{judgement.reason}; {remedy}", is_broken=is_broken)

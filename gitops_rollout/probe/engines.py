@@ -43,6 +43,9 @@ class Guard:
 
     engine: Engine | None
     """The engine that the pod's image or command names. It counts only if the server does not identify."""
+    may_load: bool = field(default=True, kw_only=True)
+    takes_logprobs: bool = field(default=False, kw_only=True)
+    """Whether to ask for log-probabilities whatever the engine is."""
     _entries: dict[str, Object] = field(default_factory=dict)
     _info: Object = field(default_factory=dict)
     _is_sglang: bool = False
@@ -59,9 +62,14 @@ class Guard:
         model = text(call.body.get("model"))
         if call.api is Api.UNLOAD:
             return await self._unload(model, fetch)
-        if call.is_for_stable and await self._would_evict(model, fetch):
+        if await self._is_kept_unloaded(call, model, fetch):
             return _withhold(Withheld.NOT_LOADED)
-        if call.is_read and "logprobs" in call.body and self._may_fail_on_logprobs:
+        if (
+            call.is_read
+            and "logprobs" in call.body
+            and self._may_fail_on_logprobs
+            and not self.takes_logprobs
+        ):
             return _withhold(Withheld.RISKY)
         if refusal := await self._refuse_other_kind(call.api, model, fetch):
             return refusal
@@ -73,7 +81,7 @@ class Guard:
 
     async def _unload(self, model: str, fetch: Fetch) -> Reply:
         self._cold.add(model)
-        if model not in (await self._loaded_models(fetch) or ()):
+        if not self.may_load or model not in (await self._loaded_models(fetch) or ()):
             return Reply()
         if _load_state(self._entries.get(model)):
             return await fetch(Call(Api.ROUTER_UNLOAD, {"model": model}))
@@ -123,12 +131,18 @@ class Guard:
     def _bases(self) -> tuple[str, ...]:
         return tuple(name for name, entry in self._entries.items() if not entry.get("parent"))
 
-    async def _would_evict(self, model: str, fetch: Fetch) -> bool:
-        """This asks each time, because a client may have loaded another model meanwhile."""
-        if not self._swaps_models or len(self._entries) == 1:
+    async def _is_kept_unloaded(self, call: Call, model: str, fetch: Fetch) -> bool:
+        """Return whether a call would load a model, and either may not, or could evict one in use.
+
+        This asks each time, because a client may have loaded another model meanwhile.
+        """
+        may_evict_used = call.is_for_stable and len(self._entries) != 1
+        if not self._swaps_models or (self.may_load and not may_evict_used):
             return False
         loaded = await self._loaded_models(fetch)
-        return loaded is None or (bool(loaded) and not {model, f"{model}:latest"} & loaded.keys())
+        if loaded is None:
+            return True
+        return not {model, f"{model}:latest"} & loaded.keys() and (bool(loaded) or not self.may_load)
 
     async def _loaded_models(self, fetch: Fetch) -> dict[str, Object] | None:
         """Return the models that take up memory, by name; None if the engine does not say."""

@@ -24,6 +24,7 @@ from gitops_rollout.probe.conversation import (
     describe_problem,
 )
 from gitops_rollout.probe.reading import Reader
+from gitops_rollout.probe.remedies import advise_setting
 from gitops_rollout.probe.replies import Ending, Pair, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -44,6 +45,8 @@ def choose_compared(conversation: _Conversation, models: Sequence[str]) -> list[
     """Return the models that both revisions answer: those that clients use, or else one that may chat."""
     stable, candidate = conversation.listed
     in_use = [model for model in models if model in stable.models and model not in stable.unloaded]
+    if conversation.circumstances.spares_idle_models:
+        return [model for model in in_use if conversation.new_name(model) not in candidate.unloaded]
     if not stable.models or (conversation.circumstances.has_users and candidate.unloaded):
         in_use = [model for model in models if conversation.new_name(model) not in candidate.unloaded]
     return in_use or [
@@ -103,7 +106,7 @@ class ExtraModels:
             return "served elsewhere"
         if self.conversation.new_name(model) not in candidate.unloaded:
             return ""
-        if circumstances.has_users or stable.is_for_record:
+        if circumstances.spares_idle_models or circumstances.has_users or stable.is_for_record:
             return "loading could evict a model in use"
         if circumstances.shares_gpu and self._is_stable_on_gpu():
             return _SHARED_GPU
@@ -119,7 +122,7 @@ class ExtraModels:
         judgement = _ask_alone(alone, model)
         reply = judgement.pair.candidate
         if judgement.outcome is Outcome.UNREACHABLE or reply.status in (401, 403, 429):
-            return _conclude(judgement, self._advise(model))
+            return _conclude(self.conversation.probe, judgement, self._advise(model))
         if judgement.outcome is Outcome.PASSED:
             fault = _read(alone, model, judgement)
         elif _rejects_api(reply):
@@ -144,10 +147,10 @@ class ExtraModels:
         both = replace(self.conversation, send=self._send)
         judgement = both.ask_model(model)
         if judgement.outcome in (Outcome.FAILED, Outcome.UNREACHABLE):
-            return _conclude(judgement)
+            return _conclude(self.conversation.probe, judgement)
         stable = judgement.pair.stable
         if stable.withheld or stable.is_stand_in or stable.ending is not Ending.COMPLETE:
-            return fault and replace(fault, answer=Answer.UNKNOWN)
+            return fault and replace(fault, answer=Answer.UNKNOWN, is_broken=True)
         if judgement.outcome is Outcome.PASSED:
             self.answered.append(model)
             return _read(both, model, judgement)
@@ -157,8 +160,9 @@ class ExtraModels:
         return None
 
     def _advise(self, model: str) -> str:
-        ignored = json.dumps([*self.conversation.probe.ignored_models, excerpt(model)], ensure_ascii=False)
-        return f"if no client needs this model, write ignoredModels: {ignored}"
+        probe = self.conversation.probe
+        ignored = json.dumps([*probe.ignored_models, excerpt(model)], ensure_ascii=False)
+        return f"if no client needs this model, {advise_setting(probe, f'ignoredModels: {ignored}')}"
 
     def _send_alone(self, stable_call: Call, candidate_call: Call) -> Pair:
         return self._send(replace(stable_call, is_skipped=True), candidate_call)

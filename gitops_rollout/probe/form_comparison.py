@@ -16,8 +16,9 @@ from gitops_rollout.probe.grading import _ENOUGH_TOKENS
 from gitops_rollout.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.probe.questions import QUESTIONS
 from gitops_rollout.probe.reading import _MIN_TOKENS, _build_body, _choose_limit
+from gitops_rollout.probe.remedies import advise_setting
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _MAX_PAIRS = 20
 _CHANCE = 1e-4
@@ -109,7 +110,7 @@ _MISSES = {
 class _Difference(NamedTuple):
     change: AnswerChange | None
     description: str
-    samples: tuple[str, ...]
+    samples: tuple[Sample, ...]
 
 
 @dataclass(slots=True)
@@ -119,7 +120,7 @@ class _Answers:
     case: Case
     stable: list[Form] = field(default_factory=list)
     candidate: list[Form] = field(default_factory=list)
-    samples: list[str] = field(default_factory=list)
+    samples: list[Sample] = field(default_factory=list)
 
     @property
     def is_comparable(self) -> bool:
@@ -188,6 +189,7 @@ class FormComparer:
     warnings: list[str]
     is_suspicious: bool = False
     """Whether the candidate is behind in requests that have not ended."""
+    spares_schema: bool = field(default=False, kw_only=True)
     _models: int = 0
     _seconds: float = 0
     _refusals: list[Case] = field(default_factory=list)
@@ -239,6 +241,8 @@ class FormComparer:
             return False
         if case.feature is None:
             return True
+        if case.feature is AnswerChange.NO_JSON_SCHEMA and self.spares_schema:
+            return False
         refused = [*refused, *(other for other in CASES if self._refusals.count(other) >= _MAX_REFUSALS)]
         is_refused = any(other.feature is case.feature for other in refused)
         return self._models <= _MODELS_WITH_FEATURES and not is_refused and not self._is_settled(case.feature)
@@ -268,7 +272,7 @@ class FormComparer:
             f"{self._subject}: the candidate stopped serving after a request {answers.case.subject}, which "
             f"stable was spared; if stable cannot serve it either, {self._advise([answers.case.feature])}"
         )
-        return Finding(Answer.UNKNOWN, reason, samples=tuple(answers.samples))
+        return Finding(Answer.UNKNOWN, reason, answers=tuple(answers.samples), is_broken=True)
 
     def _ask(self, answers: _Answers) -> None:
         """Repeat one kind of request for as long as it may show a difference."""
@@ -335,8 +339,8 @@ class FormComparer:
         if self._is_settled(AnswerChange.NO_STOP):
             new -= {Mark.ENDLESS}  # proving it again for each kind of request would take minutes
         answers.candidate.append(new)
-        shown = f"stable: {_show(pair.stable)}; " if has_stable and not pair.stable.is_recorded else ""
-        answers.samples.append(f'"{quote(case.prompt(number))}" {shown}candidate: {_show(pair.candidate)}')
+        shown = _show(pair.stable) if has_stable and not pair.stable.is_recorded else ""
+        answers.samples.append(Sample(f'"{quote(case.prompt(number))}"', shown, _show(pair.candidate)))
         called = [reply for reply in pair if not reply.is_recorded]
         self._seconds += max((_waited(reply, self.probe) for reply in called), default=0)
         self._adjust_limit(called, old if has_stable else frozenset(), new)
@@ -375,12 +379,12 @@ class FormComparer:
             Answer.NO,
             f"{self._subject}, unlike stable: {reason}{remedy}",
             fails_most_requests=None in changes,
-            samples=tuple(samples)[:_MAX_SAMPLES],
+            answers=tuple(samples)[:_MAX_SAMPLES],
         )
 
     def _advise(self, changes: Sequence[AnswerChange | None]) -> str:
         names = sorted({*self.probe.answer_changes, *filter(None, changes)})
-        return f"write answerChanges: [{', '.join(names)}]"
+        return advise_setting(self.probe, f"answerChanges: [{', '.join(names)}]")
 
     def _warn(self, warning: str) -> None:
         if warning not in self.warnings:
@@ -404,7 +408,7 @@ def describe_leak(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
     if probe.allows(change):
         return ""
     line = f"answerChanges: [{', '.join(sorted((*probe.answer_changes, change)))}]"
-    return f"has {leak} in its content, unlike stable; if that is intended, write {line}"
+    return f"has {leak} in its content, unlike stable; if that is intended, {advise_setting(probe, line)}"
 
 
 def _is_refused(stable: Sequence[Form]) -> bool:

@@ -35,6 +35,7 @@ from gitops_rollout.probe.extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe.form_comparison import FormComparer
 from gitops_rollout.probe.load_requests import SendBatch, add_load_test
 from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
+from gitops_rollout.probe.remedies import choose_remedies
 from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -89,7 +90,7 @@ def run_probe(  # noqa: PLR0913  # all but two are optional keywords
     if may_be_loading and listing.outcome is Outcome.FAILED and _looks_unloaded(candidate):
         return Finding(Answer.UNKNOWN, f"{listing.reason}; it may still be loading. Add a readinessProbe")
     if listing.outcome is not Outcome.PASSED:
-        finding = _conclude(listing, "repair stable, or remove the probe if it has no OpenAI-style API")
+        finding = _conclude(probe, listing, choose_remedies(probe).no_list)
         return replace(finding, fails_most_requests=listing.never_served)
     # A stable without models is broken, and must not keep its fix from being tested.
     models = conversation.required_models(stable if stable.models else candidate)
@@ -125,7 +126,12 @@ class _Examination:
         self.conversation = replace(conversation, send=self._send)
         self.context = ContextComparer(self.conversation)
         self.reader = Reader(self.probe, self.conversation.send_once, conversation.nonce)
-        self.forms = FormComparer(self.probe, self.conversation.send_once, self.reader.warnings)
+        self.forms = FormComparer(
+            self.probe,
+            self.conversation.send_once,
+            self.reader.warnings,
+            spares_schema=conversation.circumstances.spares_schema,
+        )
         self.answered: dict[str, Judgement] = {}
         self.undecided: list[Finding] = []
         self.needs_overtime = False
@@ -133,6 +139,8 @@ class _Examination:
 
     def run(self) -> Finding:
         compared = choose_compared(self.conversation, self.models)
+        if not compared:
+            return Finding(Answer.UNKNOWN, "no model that could be tested is loaded")
         try:
             # The models that clients use come last, so that they stay loaded.
             found = self.extra.test([model for model in self.models if model not in compared])
@@ -193,10 +201,10 @@ class _Examination:
                     return found
             elif judgement.outcome is not Outcome.BOTH_FAIL:
                 is_dead = judgement.never_served and not self.answered
-                return replace(_conclude(judgement), fails_most_requests=is_dead)
+                return replace(_conclude(self.probe, judgement), fails_most_requests=is_dead)
             elif not all(map(_rejects_api, judgement.pair)):
                 remedy = "fix the engine, or list the model under ignoredModels"
-                self.undecided.append(_conclude(judgement, remedy))
+                self.undecided.append(_conclude(self.probe, judgement, remedy))
         return None
 
     def _ask_own_requests(self, default_model: str) -> Finding | None:
@@ -207,9 +215,9 @@ class _Examination:
                 continue  # this pod has clients; the candidate gets the request while it has none
             if judgement.outcome is Outcome.BOTH_FAIL:
                 remedy = f"correct it in ProbeRequests {self.probe.requests_name}"
-                self.undecided.append(_conclude(judgement, remedy))
+                self.undecided.append(_conclude(self.probe, judgement, remedy))
             elif judgement.outcome is not Outcome.PASSED:
-                return _conclude(judgement)
+                return _conclude(self.probe, judgement)
         return None
 
     def _read_answers(self) -> Finding | None:
@@ -248,7 +256,7 @@ class _Examination:
         return Finding(
             Answer.YES,
             "; ".join((*warnings, self._summarize(len(self.probe.requests)))),
-            samples=tuple(self.reader.samples),
+            answers=tuple(self.reader.samples),
             requests=len(self.answered) + len(self.extra.answered),
             vectors_changed=self.reader.vectors_changed,
         )

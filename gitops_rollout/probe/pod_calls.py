@@ -130,18 +130,25 @@ def _avoid_login(client: PodClient, target: Target) -> Target | None:
     """Call the engine itself if its proxy wants a login. Return None if it listens only to that proxy."""
     if target.engine_port in (0, target.port) or not asks_for_login(_call_port(client, target, target.port)):
         return target
+    if client.key and target.tls:  # the key would go to the engine's port without TLS
+        return target
     ending = _call_port(client, target, target.engine_port).ending
     if ending not in (Ending.REFUSED, Ending.UNREACHABLE):
-        return replace(target, port=target.engine_port)
+        return _at_port(target, target.engine_port)
     # A key that is refused needs a person, and an engine that is not known to have loaded may just be down.
     return target if client.key or not target.proves_loaded else None
 
 
 def _call_port(client: PodClient, target: Target, port: int) -> Reply:
     call = Call(Api.MODELS)
-    key = client.key if port in (target.port, target.engine_port) else ""
-    caller = replace(client, stable=None, candidate=replace(target, port=port), key=key)
+    has_key = port == target.port or (port == target.engine_port and not target.tls)
+    caller = replace(client, stable=None, candidate=_at_port(target, port), key=client.key if has_key else "")
     return caller.send(call, call).candidate
+
+
+def _at_port(target: Target, port: int) -> Target:
+    """Only the route's port is known to serve HTTPS."""
+    return replace(target, port=port, tls=target.tls if port == target.port else None)
 
 
 def _draw_nonce() -> str:

@@ -17,12 +17,13 @@ from threading import Event, Thread
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.api.settings.settings import ProbeKey
+from gitops_rollout.api.settings.settings import ProbeKey, ProbeTls
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.kinds.revision.shared_cache import find_shared_caches
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.net.tls import Tls, load_tls
 from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.load_conditions import choose_error_limit, find_load_obstacle
@@ -93,8 +94,9 @@ class Prober:
     _runs: dict[WorkloadKey, dict[str, _Run]] = field(default_factory=dict)
     find_proxy: Callable[[str], PodProxy | None] = lambda _namespace: None
     """Called from a probe's thread, because loading credentials may run a plugin."""
+    _tls: Sequence[ProbeTls] = field(default=(), init=False)
 
-    def add_results(  # noqa: PLR0913  # the last two are optional
+    def add_results(  # noqa: PLR0913  # the last three are optional
         self,
         inputs: PlanInput,
         published: PublishedState,
@@ -103,8 +105,10 @@ class Prober:
         read_services: Callable[[], Mapping[str, Object]] = dict,
         *,
         list_nodes: Callable[[], Sequence[Object]] = tuple,
+        tls: Sequence[ProbeTls] = (),
     ) -> PlanInput:
         """Start the workload's probes that are due, and add the results of finished ones to the input."""
+        self._tls = tls
         state, kind = published.file.state, inputs.kind.under(published.file.state.strategy)
         due = due_probes(state, lambda: next_gate_due(kind, published.history, state))
         earlier = self._runs.pop(inputs.key, {})
@@ -190,6 +194,7 @@ class Prober:
         earlier = self._runs[inputs.key].get(name)
         # A failure is confirmed on the same pod.
         turn = earlier.turn + (not earlier.is_unconfirmed) if earlier else 0
+        finder = replace(finder, tls=_find_tls(self._tls, inputs.key))
         stable = None if state.stops_stable_first else finder.find(state.stable, turn)
         target = finder.find(state.candidate or state.stable, turn)
         if target is None:
@@ -349,6 +354,21 @@ def _read_key(keys: Iterable[ProbeKey], workload: WorkloadKey) -> str:
     files = {key.workload: key.file for key in keys if key.namespace == workload.namespace}
     file = files.get(workload.name) or files.get("")
     return read_key_file(file) if file else ""
+
+
+def _find_tls(entries: Iterable[ProbeTls], workload: WorkloadKey) -> Tls | None:
+    """Load the workload's own entry, or else its namespace's. Raises CredentialsRefused."""
+    by_workload = {entry.workload: entry for entry in entries if entry.namespace == workload.namespace}
+    entry = by_workload.get(workload.name) or by_workload.get("")
+    return _load_probe_tls(entry) if entry else None
+
+
+def _load_probe_tls(entry: ProbeTls) -> Tls:
+    """A certificate rarely names a pod's address, so a name is checked only if the settings have one."""
+    try:
+        return load_tls(entry.ca_file, entry.server_name, checks_name=bool(entry.server_name))
+    except CredentialsRefused as error:
+        raise CredentialsRefused(f"{error}; correct cluster.probeTls in the settings") from None
 
 
 def read_key_file(file: str) -> str:

@@ -15,9 +15,10 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.probe.grading import _ENOUGH_TOKENS, _TOO_LONG, GARBAGE, SOUND, Grade, grade_answer
 from gitops_rollout.probe.questions import QUESTIONS, VECTOR_BODIES, long_text
+from gitops_rollout.probe.remedies import advise_setting, choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.probe.vectors import best_document, describe_drift
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _LEAD = 7
 """Stable's lead, in good answers, that fails the candidate, whose own count twice.
@@ -45,7 +46,6 @@ _ANSWER_SECONDS = 15
 """A model that never stops takes this long for every answer, so it must not grow with the timeout."""
 _VECTOR_TRIES = 3
 _MAX_SAMPLES = 4
-_ALONE_REMEDY = "there is no answer of stable to compare; pass the check if that is intended"
 
 Ask = Callable[[ProbeRequest, str, Object, int | None], Pair]
 """Sends a request for a model with this body. The number is the question's place in QUESTIONS."""
@@ -54,7 +54,7 @@ Ask = Callable[[ProbeRequest, str, Object, int | None], Pair]
 class _Graded(NamedTuple):
     stable: Grade
     candidate: Grade
-    sample: str
+    sample: Sample
 
 
 @dataclass(slots=True)
@@ -64,7 +64,7 @@ class Reader:
     probe: Probe
     ask: Ask
     nonce: str
-    samples: list[str] = field(default_factory=list)
+    samples: list[Sample] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     vectors_changed: bool = False
     is_suspicious: bool = False
@@ -127,16 +127,16 @@ class Reader:
             samples = tuple(pair.sample for pair in bad if pair.candidate is grade)[:_MAX_SAMPLES]
             fault = "fails or hangs" if grade is Grade.FAILED else f"gives {grade} answers"
             reason = f"the candidate {fault}, unlike stable ({len(bad)} of {len(graded)})"
-            return Finding(Answer.NO, f"{subject}: {reason}", fails_most_requests=True, samples=samples)
+            return Finding(Answer.NO, f"{subject}: {reason}", fails_most_requests=True, answers=samples)
         samples = tuple(pair.sample for pair in graded[:_ENOUGH])
         is_behind = all(pair.stable in SOUND and pair.candidate not in SOUND for pair in graded)
         if is_behind or garbled:
             reason = "the candidate gives no sound answer, but too few were compared to decide"
-            remedy = "raise the probe's timeout if the pods are busy, or else abort or pass the check"
-            return Finding(Answer.UNKNOWN, f"{subject}: {reason}; {remedy}", samples=samples)
+            remedy = choose_remedies(self.probe).too_few_answers
+            return Finding(Answer.UNKNOWN, f"{subject}: {reason}; {remedy}", answers=samples)
         if is_alone and not padding and _is_mostly_unsound(graded):
             reason = f"{subject}: most answers of the candidate are garbled, and none is right"
-            return Finding(Answer.UNKNOWN, f"{reason}; {_ALONE_REMEDY}", samples=samples)
+            return self._report_alone(reason, samples)
         if all(pair.candidate in GARBAGE for pair in graded):
             reason = f"{subject}: the candidate's answers are empty, repeating or undecodable"
             self.warnings.append(f"{reason}, but stable has no sound one to compare")
@@ -168,8 +168,10 @@ class Reader:
                 continue
             if stable not in (Grade.FAILED, Grade.SKIPPED) and not pair.stable.is_stand_in:
                 is_alone = False
-            shown = _show(pair, _show_text(pair.stable, stable), _show_text(pair.candidate, candidate))
-            graded.append(_Graded(stable, candidate, f'{label}"{quote(prompt)}" {shown}'))
+            shown = _show_text(pair.stable, stable), _show_text(pair.candidate, candidate)
+            graded.append(
+                _Graded(stable, candidate, _build_sample(pair, f'{label}"{quote(prompt)}"', *shown))
+            )
             self.is_suspicious = bool(_find_failures(graded, _LEAD - _ENOUGH) or _only_garbage(graded))
             may_fail = _find_failures(graded, len(QUESTIONS) - 1 - number)
             needs_all = pair.stable.is_for_record or all(found.candidate in GARBAGE for found in graded)
@@ -190,12 +192,12 @@ class Reader:
             pair = self.ask(request, model, VECTOR_BODIES[api], None)
             if is_optional and not all(reply.vectors for reply in pair):
                 return None
-            samples = (f"three texts: {_show(pair, *map(_show_vectors, pair))}",)
+            samples = (_build_sample(pair, "three texts:", *map(_show_vectors, pair)),)
             if not (problem := self._compare_vectors(pair)):
                 break
         else:
             reason = f"{subject}: the candidate {problem}"
-            return Finding(Answer.NO, reason, fails_most_requests=True, samples=samples)
+            return Finding(Answer.NO, reason, fails_most_requests=True, answers=samples)
         old = pair.stable.vectors
         new = pair.candidate.vectors
         if new is None or pair.stable.is_for_record:
@@ -203,8 +205,8 @@ class Reader:
             return None
         self._keep(samples)
         if old is None or pair.stable.is_stand_in:
-            reason = f"{subject}: the candidate returns {new.flaw}; {_ALONE_REMEDY}"
-            return Finding(Answer.UNKNOWN, reason, samples=samples) if new.flaw else None
+            reason = f"{subject}: the candidate returns {new.flaw}"
+            return self._report_alone(reason, samples) if new.flaw else None
         if old.flaw:
             self.warnings.append(f"not compared: {subject}, for which stable returns {old.flaw}")
         elif api is Api.RERANK and best_document(old) != best_document(new):
@@ -230,11 +232,15 @@ class Reader:
         if old.length and new.length not in (old.length, self.probe.vector_length):
             return (
                 f"returns vectors of length {new.length} instead of {old.length}, which breaks stored "
-                f"indexes; if that is intended, write vectorLength: {new.length}"
+                f"indexes; if that is intended, {advise_setting(self.probe, f'vectorLength: {new.length}')}"
             )
         return ""
 
-    def _keep(self, samples: Sequence[str]) -> None:
+    def _report_alone(self, reason: str, samples: tuple[Sample, ...]) -> Finding:
+        remedy = choose_remedies(self.probe).nothing_to_compare
+        return Finding(Answer.UNKNOWN, f"{reason}; {remedy}", answers=samples, is_broken=True)
+
+    def _keep(self, samples: Sequence[Sample]) -> None:
         self.samples = [*self.samples, *samples][:_MAX_SAMPLES]
 
 
@@ -249,7 +255,7 @@ def _choose_limit(probe: Probe, api: Api, served: Pair) -> int:
 
 def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]:
     """Return the pairs that fail the candidate, or that would if stable won `further` questions."""
-    pairs = [*graded, *[_Graded(Grade.RIGHT, Grade.EMPTY, "")] * further]
+    pairs = [*graded, *[_Graded(Grade.RIGHT, Grade.EMPTY, Sample("", "", ""))] * further]
     for for_stable, for_candidate in _STANDARDS:
         good = sum(pair.candidate in for_candidate for pair in pairs)
         if good < _ENOUGH and sum(pair.stable in for_stable for pair in pairs) - 2 * good >= _LEAD:
@@ -282,8 +288,8 @@ def _build_body(api: Api, prompt: str, max_tokens: int) -> Object:
     return {**body, "prompt": prompt}
 
 
-def _show(pair: Pair, stable: str, candidate: str) -> str:
-    return ("" if pair.stable.is_stand_in else f"stable: {stable}; ") + f"candidate: {candidate}"
+def _build_sample(pair: Pair, question: str, stable: str, candidate: str) -> Sample:
+    return Sample(question, "" if pair.stable.is_stand_in else stable, candidate)
 
 
 def _show_text(reply: Reply, grade: Grade) -> str:

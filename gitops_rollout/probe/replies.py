@@ -27,6 +27,8 @@ class Ending(Enum):
     BROKEN = auto()
     """The connection ended early, or the response was not HTTP."""
     TOO_LONG = auto()
+    UNTRUSTED = auto()
+    """Its TLS certificate could not be verified."""
 
 
 class Withheld(Enum):
@@ -45,6 +47,7 @@ _FAULTS = {
     Ending.TIMED_OUT: "does not answer",
     Ending.BROKEN: "closes the connection without an answer",
     Ending.TOO_LONG: "sends an answer that is too long to read",
+    Ending.UNTRUSTED: "has a certificate that cannot be verified",
 }
 _FAULTS_AFTER_HEADERS = {
     Ending.TIMED_OUT: "starts an answer and does not finish it in time",
@@ -208,7 +211,7 @@ def describe_fault(reply: Reply, expect: Expectation) -> str:
     if reply.withheld:
         return reply.withheld.value
     if reply.ending is not Ending.COMPLETE:
-        return (reply.status and _FAULTS_AFTER_HEADERS.get(reply.ending)) or _FAULTS[reply.ending]
+        return (reply.status and _FAULTS_AFTER_HEADERS.get(reply.ending)) or _FAULTS[reply.ending] + quoted
     if reply.status != expect.status:
         return f"answers with status {reply.status}{quoted}"
     return f"{reply.defect}{quoted}" if reply.defect else ""

@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
+from typing import TYPE_CHECKING
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
@@ -26,6 +27,9 @@ from gitops_rollout.traffic.kthena.objects import pd_group
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
 from gitops_rollout.traffic.pool_roles import Roles
 from gitops_rollout.traffic.pools import Pool
+
+if TYPE_CHECKING:
+    from gitops_rollout.net.tls import Tls
 
 
 class NoTarget(Exception):
@@ -52,6 +56,16 @@ class Target:
     """Its node, unless the pod has whole GPUs of its own."""
     prefill: str = ""
     """The address and port of a prefill pod of its pool, which a picker would name to its sidecar."""
+    tls: "Tls | None" = field(default=None, kw_only=True)
+    key: str = field(default="", kw_only=True, repr=False)
+    """Its own API key, in place of the client's."""
+    path: str = field(default="", kw_only=True)
+    """The part of its URLs before `/v1`."""
+    http_proxy: str | None = field(default=None, kw_only=True, repr=False)
+    may_load: bool = field(default=True, kw_only=True)
+    """Whether a request may make it load a model."""
+    takes_logprobs: bool = field(default=False, kw_only=True)
+    """Whether it may be asked for log-probabilities, whatever its engine is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +82,8 @@ class TargetFinder:
     services: Mapping[str, Object] = field(default_factory=dict)
     """The Services of its namespace by name, as the source has them."""
     list_nodes: Callable[[], Sequence[Object]] = tuple
+    tls: "Tls | None" = field(default=None, kw_only=True)
+    """For all revisions alike, because the candidate must serve stable's clients."""
 
     def find(self, revision: str, turn: int = 0) -> Target | None:
         """Return a target, another one for each `turn`; None if no pod is ready. Raises NoTarget."""
@@ -193,6 +209,7 @@ class TargetFinder:
             engine_port=own[0] if len(own) == 1 else 0,
             shared_node=self._find_shared_node(pod, containers),
             prefill=prefill,
+            tls=self.tls,
         )
 
     def _find_shared_node(self, pod: Object, containers: Sequence[Object]) -> str:

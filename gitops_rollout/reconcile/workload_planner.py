@@ -141,6 +141,7 @@ class WorkloadPlanner:
                     keys,
                     services,
                     list_nodes=lambda: or_empty(cluster.list_if_allowed("v1", "Node", "")) if cluster else (),
+                    tls=settings.probe_tls if settings else (),
                 )
             has_results = inputs.probe_results or inputs.stable_answers or inputs.sound_probes
             return inputs, None if has_results else trial_plan

@@ -5,7 +5,7 @@ the candidate, before the candidate gets traffic. The `probe` package runs it.
 """
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from fnmatch import fnmatchcase
 
@@ -33,6 +33,11 @@ class Api(StrEnum):
     """Frees the memory of a model that the probe has made Ollama load."""
     ROUTER_UNLOAD = "/models/unload"
     """The same on llama.cpp's router."""
+    METRICS = "/metrics"
+    """Shows whether vLLM uses speculative decoding."""
+    SERVER_INFO = "/server_info"
+    """The same for SGLang."""
+    OLD_SERVER_INFO = "/get_server_info"
 
     @property
     def generates(self) -> bool:
@@ -139,6 +144,8 @@ class Probe:
     compare_answers: bool = False
     """Whether answers that are sound but unlike stable's need a person's merge."""
     load_test: bool = False
+    is_standalone: bool = field(default=False, kw_only=True)
+    """Whether it runs outside a rollout, so that its remedies name options instead of a policy's fields."""
 
     def allows(self, change: AnswerChange | None) -> bool:
         return change in self.answer_changes

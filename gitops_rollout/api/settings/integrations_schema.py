@@ -24,6 +24,7 @@ from gitops_rollout.api.settings.settings import (
     NotificationFormat,
     NotifySettings,
     ProbeKey,
+    ProbeTls,
     Secret,
 )
 
@@ -62,6 +63,27 @@ class ProbeKeyModel(StrictModel):
     key_file: LocalPath = Field(description="A file with the engine's API key.")
 
 
+class ProbeTlsModel(StrictModel):
+    """Pods that the probe calls over HTTPS."""
+
+    namespace: Name = Field(description="The namespace of the pods.")
+    workload: Annotated[str, Field(pattern=r"^[a-z0-9][-.a-z0-9]*$")] | None = Field(
+        default=None, description="The only workload that serves HTTPS; all in the namespace by default."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None, description="A PEM file with their certificate's authority; the system's by default."
+    )
+    server_name: Annotated[str, Field(pattern=r"^[A-Za-z0-9][-.:A-Za-z0-9]*$")] | None = Field(
+        default=None, description="A name that their certificate must have; any name by default."
+    )
+
+    @model_validator(mode="after")
+    def _require_identity(self) -> "ProbeTlsModel":
+        if not (self.ca_file or self.server_name):
+            raise ValueError("write caFile, serverName or both; without them no certificate can be verified")
+        return self
+
+
 class ClusterModel(PlaceModel):
     """The cluster of a pipeline."""
 
@@ -82,6 +104,9 @@ class ClusterModel(PlaceModel):
     probe_keys: list[ProbeKeyModel] = Field(
         default_factory=list, description="API keys that the probe sends with its test requests."
     )
+    probe_tls: list[ProbeTlsModel] = Field(
+        default_factory=list, description="The pods that the probe calls over HTTPS."
+    )
     publish_container_output: bool = Field(
         default=False,
         description="Quote a failed container's termination message or log in commits, pull requests and "
@@ -90,8 +115,9 @@ class ClusterModel(PlaceModel):
 
     @model_validator(mode="after")
     def _require_distinct_keys(self) -> "ClusterModel":
-        if len({(key.namespace, key.workload) for key in self.probe_keys}) < len(self.probe_keys):
-            raise ValueError("two probeKeys name the same namespace and workload; keep one")
+        for name, entries in (("probeKeys", self.probe_keys), ("probeTls", self.probe_tls)):
+            if len({(entry.namespace, entry.workload) for entry in entries}) < len(entries):
+                raise ValueError(f"two {name} name the same namespace and workload; keep one")
         return self
 
 
@@ -109,6 +135,10 @@ def cluster_settings(model: PlaceModel) -> ClusterSettings:
         publish_container_output=model.publish_container_output,
         probe_keys=tuple(
             ProbeKey(key.namespace, key.workload or "", key.key_file) for key in model.probe_keys
+        ),
+        probe_tls=tuple(
+            ProbeTls(tls.namespace, tls.workload or "", tls.ca_file, tls.server_name)
+            for tls in model.probe_tls
         ),
     )
 

@@ -134,7 +134,7 @@ PIPELINE_RULES: tuple[Rule[Pipeline], ...] = (
         "with observe: false, no router is called; remove one of the two",
     ),
     Rule(
-        ("cluster.probeKeys",),
+        ("cluster.probeKeys", "cluster.probeTls"),
         lambda pipeline: not pipeline.observes,
         "with observe: false, no pod is probed; remove one of the two",
     ),

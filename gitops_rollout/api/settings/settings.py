@@ -124,6 +124,16 @@ class ProbeKey:
 
 
 @dataclass(frozen=True, slots=True)
+class ProbeTls:
+    """How the probe verifies the pods of a namespace, or of one workload in it, that serve HTTPS."""
+
+    namespace: str
+    workload: str
+    ca_file: str | None
+    server_name: str | None
+
+
+@dataclass(frozen=True, slots=True)
 class ClusterSettings:
     """A cluster: a kubeconfig context, or the cluster in which the service runs."""
 
@@ -150,6 +160,7 @@ class ClusterSettings:
     dry_run: bool = True
     """Whether the API server checks each step in a dry run before its gate opens."""
     probe_keys: tuple[ProbeKey, ...] = ()
+    probe_tls: tuple[ProbeTls, ...] = field(default=(), kw_only=True)
     publish_container_output: bool = False
     """Whether a failed container's last words may appear in Git, pull requests and notifications."""
 

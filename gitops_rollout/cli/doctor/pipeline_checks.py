@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from functools import cache, partial
 
 from gitops_rollout.api.rbac import Permission
-from gitops_rollout.api.settings.settings import ForgeSettings
+from gitops_rollout.api.settings.settings import ForgeSettings, ProbeTls
 from gitops_rollout.cli.doctor import cluster_checks
 from gitops_rollout.cli.doctor.effect_checks import check_effects, describe_warnings
 from gitops_rollout.cli.doctor.fleet import Fleet, read_fleet
@@ -36,7 +36,7 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, SYNC_CLUSTER_CACHE, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.probe.prober import read_key_file
+from gitops_rollout.probe.prober import _load_probe_tls, read_key_file
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 _YES = Finding(Answer.YES)
@@ -174,6 +174,13 @@ def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, Connection
         yield "metrics", partial(check_connection, runner.metrics, runner.pipeline.metrics.match_labels)
     for key in runner.pipeline.cluster.probe_keys if runner.pipeline.cluster else ():
         yield f"probe key: {key.namespace}/{key.workload or '*'}", partial(_check_probe_key, key.file)
+    for tls in runner.pipeline.cluster.probe_tls if runner.pipeline.cluster else ():
+        yield f"probe TLS: {tls.namespace}/{tls.workload or '*'}", partial(_check_probe_tls, tls)
+
+
+def _check_probe_tls(tls: ProbeTls) -> Finding:
+    _load_probe_tls(tls)
+    return Finding(Answer.YES, "its authorities are readable")
 
 
 def _check_probe_key(file: str) -> Finding:

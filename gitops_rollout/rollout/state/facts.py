@@ -86,6 +86,32 @@ class Fact:
 
 
 @dataclass(frozen=True, slots=True)
+class Sample:
+    """Both revisions' answers to one of the probe's built-in questions, as text that is safe to publish."""
+
+    question: str
+    stable: str
+    """Empty if stable was not asked, or if its answer was not recorded."""
+    candidate: str
+    distance: float | None = None
+
+    def __str__(self) -> str:
+        stable = f"stable: {self.stable}; " if self.stable else ""
+        distance = "" if self.distance is None else f" (distance {self.distance:.2f})"
+        return f"{self.question} {stable}candidate: {self.candidate}{distance}"
+
+
+@dataclass(frozen=True, slots=True)
+class Distance:
+    """How far a model's token probabilities are from stable's, after short and after long prompts."""
+
+    model: str
+    short: float | None
+    long: float | None
+    limit: float
+
+
+@dataclass(frozen=True, slots=True)
 class Finding:
     """The answer to a fact, with the details to show to the user."""
 
@@ -124,6 +150,15 @@ class Finding:
     """The metric for lack of which a check has no data."""
     match_labels: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
     """The labels that were added to a metric check's queries."""
+    answers: tuple[Sample, ...] = field(default=(), kw_only=True, compare=False)
+    """The probe's samples as data. Unless `samples` is given, it is made from them."""
+    distances: tuple[Distance, ...] = field(default=(), kw_only=True, compare=False)
+    is_broken: bool = field(default=False, kw_only=True, compare=False)
+    """Whether an undecided probe would have failed the candidate, if a stable had done better."""
+
+    def __post_init__(self) -> None:
+        if self.answers and not self.samples:
+            object.__setattr__(self, "samples", tuple(map(str, self.answers)))
 
     def __str__(self) -> str:
         since = f", since {self.since}" if self.since else ""

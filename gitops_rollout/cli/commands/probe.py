@@ -1,0 +1,226 @@
+"""The `probe` command: test a running server by its URL, and print the verdict with the answers."""
+
+import os
+from dataclasses import dataclass
+from enum import StrEnum
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from rich.table import Table
+from rich.text import Text
+from typer import Argument, Option
+
+from gitops_rollout.api.duration import parse_duration
+from gitops_rollout.api.text.controls import printable_json, single_line
+from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.help_page import fill
+from gitops_rollout.cli.options import choice_option, expand_home, parsing_option
+from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.selection import with_options
+from gitops_rollout.errors import BadSettings, CredentialsRefused
+from gitops_rollout.net.progress import report_progress
+from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.probe.standalone.result import ProbeResult, ProbeVerdict
+from gitops_rollout.probe.standalone.run import Plan, is_url, probe_servers
+from gitops_rollout.probe.standalone.servers import Server
+from gitops_rollout.probe.standalone.settings import parse_setting_lines, read_settings
+
+_ENDINGS = {
+    ProbeVerdict.PASSED: (ExitCode.FINE, "green"),
+    ProbeVerdict.UNREACHABLE: (ExitCode.FAILED, "red"),
+    ProbeVerdict.FAILED: (ExitCode.PROBE_FAILED, "red"),
+    ProbeVerdict.CHANGED: (ExitCode.ANSWERS_CHANGED, "yellow"),
+    ProbeVerdict.UNKNOWN: (ExitCode.UNDECIDED, "yellow"),
+}
+_ACCESS = "Keys and certificates"
+_TESTS = "Tests"
+_UNSAFE = "Tests that could disturb clients"
+_PIPE_WIDTH = 120
+
+
+class _Format(StrEnum):
+    TEXT = "text"
+    JSON = "json"
+    MARKDOWN = "markdown"
+
+
+def _file(flag: str, description: str, panel: str | None = None) -> object:
+    return Option(flag, metavar="FILE", help=description, rich_help_panel=panel, callback=expand_home)
+
+
+def _value(flag: str, metavar: str, description: str, panel: str | None = None) -> object:
+    return Option(flag, metavar=metavar, help=description, rich_help_panel=panel)
+
+
+def _unsafe(flag: str, description: str) -> object:
+    return Option(flag, help=description, rich_help_panel=_UNSAFE)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Options:
+    url: Annotated[str, Argument(metavar="URL", help="The server to test, with or without /v1")]
+    against: Annotated[
+        str | None, _value("--against", "URL|FILE", "The version that serves now, or its recording")
+    ] = None
+    record: Annotated[Path | None, _file("--record", "Save the server's answers, if it passes")] = None
+    wait: Annotated[str, _value("--wait", "DURATION", "How long a server may still be starting")] = ""
+    key_file: Annotated[Path | None, _file("--key-file", "File with the server's API key", _ACCESS)] = None
+    key_env: Annotated[str | None, _value("--key-env", "NAME", "Variable with that key", _ACCESS)] = None
+    against_key_file: Annotated[
+        Path | None, _file("--against-key-file", "File with the API key of --against", _ACCESS)
+    ] = None
+    against_key_env: Annotated[
+        str | None, _value("--against-key-env", "NAME", "Variable with that key", _ACCESS)
+    ] = None
+    ca_file: Annotated[
+        Path | None, _file("--ca-file", "Authorities of the servers' certificates (PEM)", _ACCESS)
+    ] = None
+    server_name: Annotated[
+        str | None, _value("--server-name", "NAME", "Name in the certificates, if not the URL's", _ACCESS)
+    ] = None
+    models: Annotated[
+        list[str] | None, _value("--model", "NAME", "Test only this model; may be repeated", _TESTS)
+    ] = None
+    requests: Annotated[Path | None, _file("--requests", "File with a ProbeRequests document", _TESTS)] = None
+    settings: Annotated[
+        list[str] | None,
+        _value("--set", "'NAME: VALUE'", "A setting of a policy's probe; may be repeated", _TESTS),
+    ] = None
+    timeout: Annotated[
+        str, _value("--timeout", "DURATION", "Time for one answer, up to 2m (default: 30s)", _TESTS)
+    ] = ""
+    load_test: Annotated[bool, _unsafe("--load-test", "Send the server 300 requests, 8 at a time")] = False
+    load_models: Annotated[bool, _unsafe("--load-models", "Let a server load its idle models")] = False
+    risky_requests: Annotated[
+        bool, _unsafe("--risky-requests", "Ask for token probabilities and JSON schemas on any engine")
+    ] = False
+    form: Annotated[_Format, choice_option("-o", _Format, "Output format")] = _Format.TEXT
+    json_file: Annotated[Path | None, _file("--json-file", "Also write the result as JSON")] = None
+    markdown_file: Annotated[Path | None, _file("--markdown-file", "Also write it as Markdown")] = None
+
+
+@with_options(_Options)
+def probe(args: _Options) -> None:
+    """Test a running OpenAI-compatible server, or compare it with the version that serves now.
+
+    These are the tests of a rollout's probe, but they need no Git, cluster or settings. By default they are
+    safe for a server that has clients, and the result says what was left out.
+
+    Examples:
+      gitops-rollout probe localhost:8000
+      gitops-rollout probe localhost:8001 --against localhost:8000
+      gitops-rollout probe localhost:8000 --record before.json
+      gitops-rollout probe localhost:8000 --against before.json --wait 40m
+
+    Exit codes: 0 passed, 1 unreachable, 2 bad usage, 5 failed, 6 changed, 7 unknown.
+    """
+    plan = _build_plan(args)
+    with console.spinner("Probing"):
+        result = probe_servers(plan)
+    as_json = printable_json(result.to_json(), indent=2) + "\n"
+    if args.form is _Format.TEXT:
+        _print_result(result)
+    else:
+        typer.echo(as_json if args.form is _Format.JSON else result.to_markdown(), nl=False)
+    if args.record is not None and not result.recording:
+        console.show_warning(f"{args.record} was not written, because the server did not pass")
+    for file, content in ((args.json_file, as_json), (args.markdown_file, result.to_markdown())):
+        if file is not None:
+            _write(file, content)
+    raise typer.Exit(_ENDINGS[result.verdict][0])
+
+
+def _build_plan(args: _Options) -> Plan:
+    def build_server(url: str, option: str, file: Path | None, variable: str | None) -> Server:
+        key = _read_key(option, file, variable)
+        return Server(url, key=key, ca_file=args.ca_file, server_name=args.server_name)
+
+    stable: Server | Path | None = None
+    if args.against is not None and is_url(args.against):
+        stable = build_server(args.against, "--against-key", args.against_key_file, args.against_key_env)
+    elif args.against is not None:
+        stable = expand_home(args.against) or Path()
+    _check_use(args, stable)
+    lines = [*(args.settings or ()), *["loadTest: true"] * args.load_test]
+    lines += [f"timeout: {printable_json(args.timeout)}"] if args.timeout else []
+    with parsing_option("--wait"):
+        wait = parse_duration(args.wait) if args.wait else 0
+    return Plan(
+        candidate=build_server(args.url, "--key", args.key_file, args.key_env),
+        stable=stable,
+        probe=read_settings(parse_setting_lines(lines), args.requests),
+        record=args.record,
+        models=args.models or (),
+        loads_models=args.load_models,
+        takes_risks=args.risky_requests,
+        wait=wait,
+        on_progress=_show_progress,
+    )
+
+
+def _check_use(args: _Options, stable: Server | Path | None) -> None:
+    """Refuse options that would have no effect, or that would lose a file."""
+    if (args.against_key_file or args.against_key_env) and not isinstance(stable, Server):
+        raise BadSettings("the key of --against is only for a URL; remove it")
+    urls = (args.url, stable.url if isinstance(stable, Server) else "")
+    if (args.ca_file or args.server_name) and not any(url.lower().startswith("https://") for url in urls):
+        raise BadSettings("--ca-file and --server-name are for HTTPS; begin the URL with https://")
+    others = [args.record, args.requests, args.key_file, args.against_key_file, args.ca_file, stable]
+    for file in filter(None, (args.json_file, args.markdown_file)):
+        if file.resolve() in [other.resolve() for other in others if isinstance(other, Path)]:
+            raise BadSettings(f"{file} is also named by another option; name another file for the result")
+        if file.is_dir() or not os.access(file if file.exists() else file.resolve().parent, os.W_OK):
+            raise BadSettings(f"{file} cannot be written; check its folder")
+        others.append(file)
+
+
+def _read_key(option: str, file: Path | None, variable: str | None) -> str:
+    """The error never quotes the option's value, which may be the key itself by mistake."""
+    if file is None and variable is None:
+        return ""
+    if file is not None and variable is not None:
+        raise BadSettings(f"name either {option}-file or {option}-env")
+    try:
+        return SecretReader(file, variable).read()
+    except CredentialsRefused:
+        source = "-file must name a readable file" if file else "-env must name a variable"
+        raise BadSettings(f"{option}{source} that holds the key, on one line") from None
+
+
+def _show_progress(stage: str) -> None:
+    if console.err.is_terminal and not console.err.is_dumb_terminal:
+        report_progress(stage)
+    else:
+        typer.echo(f"probing: {single_line(stage)}", err=True)
+
+
+def _print_result(result: ProbeResult) -> None:
+    out = console.out
+    width = out.width if out.is_terminal else _PIPE_WIDTH
+    line = single_line(f"{result.verdict}: {result.summary}")
+    heading = Text(fill(line, width, following="  ") if out.is_terminal else line)
+    heading.stylize(f"bold {_ENDINGS[result.verdict][1]}", 0, len(result.verdict))
+    out.print(heading)
+    if rows := result.answer_rows():
+        table = Table(box=None, pad_edge=False, padding=(0, 2))
+        for name in rows[0]:
+            table.add_column(name.upper(), overflow="fold")
+        for row in rows[1:]:
+            table.add_row(*(Text(single_line(cell)) for cell in row))
+        out.print()
+        for segments in out.render_lines(table, out.options.update(width=width), pad=False):
+            out.print(Text.assemble(*((segment.text, segment.style or "") for segment in segments)))
+    if result.recording:
+        out.print(f"\nRecorded in {single_line(result.recording)}.", markup=False)
+    if result.left_out:
+        out.print("\nLeft out:")
+    for each in result.left_out:
+        out.print(fill(single_line(str(each)), width, "- ", "  "), markup=False)
+
+
+def _write(file: Path, content: str) -> None:
+    try:
+        file.write_text(content, encoding="utf-8")
+    except OSError as error:
+        raise BadSettings(f"{file}: {error.strerror}") from None

@@ -1,0 +1,207 @@
+"""Probe a server by its URL: alone, beside another one, or against a recording."""
+
+import re
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.probe.circumstances import Circumstances
+from gitops_rollout.probe.client import PodClient
+from gitops_rollout.probe.conversation import Send, Stopped
+from gitops_rollout.probe.judge import run_probe
+from gitops_rollout.probe.pod_calls import _OUT_OF_TIME, _draw_nonce
+from gitops_rollout.probe.recording import Recorder, replay_stable
+from gitops_rollout.probe.replies import Reply, Withheld, excerpt
+from gitops_rollout.probe.standalone.recording_file import (
+    Recording,
+    check_destination,
+    read_recording,
+    write_recording,
+)
+from gitops_rollout.probe.standalone.result import LeftOut, OptionalTest, ProbeResult, ProbeVerdict
+from gitops_rollout.probe.standalone.risks import Risks, find_risks
+from gitops_rollout.probe.standalone.servers import Server, Unreachable, build_target, check_listing, url_of
+from gitops_rollout.probe.standalone.watch import Watch
+from gitops_rollout.probe.targets import Target
+from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+
+_POLL_SECONDS = 2
+_ADDRESS = re.compile(r"localhost|[0-9.]{7,15}|([\w.-]+|\[[0-9a-f:]+\]):[0-9]+(/.*)?", re.IGNORECASE)
+_RISKY = "--risky-requests"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """What to probe, and how far to go."""
+
+    candidate: Server
+    stable: Server | Path | None
+    """A path is a recording."""
+    probe: Probe
+    record: Path | None
+    models: Sequence[str]
+    loads_models: bool
+    takes_risks: bool
+    wait: float
+    """The seconds for which a server may still be starting."""
+    on_progress: Callable[[str], None]
+
+
+def is_url(written: str) -> bool:
+    """Tell a server's address from the name of a recording."""
+    return "://" in written or (bool(_ADDRESS.fullmatch(written)) and not Path(written).exists())
+
+
+def probe_servers(plan: Plan) -> ProbeResult:
+    """Raises BadSettings before any request that makes a server work."""
+    started = time.monotonic()
+    run = _Run(plan)
+    try:
+        result = run.finish()
+    except Unreachable as error:
+        result = run.build_result(ProbeVerdict.UNREACHABLE, str(error))
+    return replace(result, seconds=time.monotonic() - started)
+
+
+class _Run:
+    def __init__(self, plan: Plan) -> None:
+        self.plan = plan
+        self.probe = plan.probe
+        self.candidate = build_target(plan.candidate, "candidate")
+        self.stable = build_target(plan.stable, "stable") if isinstance(plan.stable, Server) else None
+        self.recording = read_recording(plan.stable) if isinstance(plan.stable, Path) else None
+        self.risks = Risks()
+        if plan.record is not None:
+            check_destination(plan.record)
+
+    def finish(self) -> ProbeResult:
+        plan = self.plan
+        deadline = time.monotonic() + plan.wait
+        self.candidate, listed = self._connect(self.candidate, deadline)
+        if self.stable:
+            self.stable, listed = self._connect(self.stable, deadline)
+        self._watch(None).check_models(self.recording.answers.models if self.recording else listed)
+        result = self._compare()
+        if plan.record is not None and result.verdict is ProbeVerdict.PASSED:
+            return self._record(result, plan.record)
+        return result
+
+    def build_result(self, verdict: ProbeVerdict, summary: str) -> ProbeResult:
+        stable = url_of(self.stable) if self.stable else str(self.plan.stable or "")
+        return ProbeResult(verdict=verdict, summary=summary, candidate=url_of(self.candidate), stable=stable)
+
+    def _connect(self, target: Target, deadline: float) -> tuple[Target, Sequence[str]]:
+        """Wait for a server's list of models, and learn which requests it may get. Raises Unreachable."""
+        self.plan.on_progress(f"connecting to {url_of(target)}")
+        while True:
+            listing = self._get(target, Api.MODELS)
+            try:
+                check_listing(target, listing)
+                break
+            except Unreachable as error:
+                if not error.may_be_starting or time.monotonic() >= deadline:
+                    raise
+            time.sleep(_POLL_SECONDS)
+        risks = Risks() if self.plan.takes_risks else find_risks(listing, lambda api: self._get(target, api))
+        self.risks = Risks(self.risks.logprobs or risks.logprobs, self.risks.schema or risks.schema)
+        takes_logprobs = self.plan.takes_risks or risks.rules_out_speculation
+        return replace(target, may_load=self.plan.loads_models, takes_logprobs=takes_logprobs), listing.models
+
+    def _get(self, target: Target, api: Api) -> Reply:
+        return PodClient(None, target, self.probe.timeout).get(api)
+
+    def _watch(self, stable: Target | None) -> Watch:
+        client = PodClient(stable, self.candidate, self.probe.timeout)
+        return Watch(client, self.probe, self.plan.models, self.plan.on_progress)
+
+    def _compare(self) -> ProbeResult:
+        watch = self._watch(self.stable)
+        recording = self.recording
+        send: Send = watch.send
+        if recording:
+            models = watch.select_models(recording.answers.models)
+            send = replay_stable(replace(recording.answers, models=models), send)
+        is_compared = self.plan.stable is not None
+        has_logprobs = is_compared and not self.risks.logprobs and (not recording or recording.has_logprobs)
+        probe = replace(self.probe, compare_answers=self.probe.compare_answers and has_logprobs)
+        spares_schema = bool(self.risks.schema or (recording and not recording.has_schema))
+        finding = self._ask(probe, send, watch, spares_schema=spares_schema)
+        return replace(
+            self.build_result(_judge(finding, is_compared=is_compared), finding.description),
+            answers=finding.answers,
+            distances=tuple(replace(each, model=watch.client.mask(each.model)) for each in finding.distances),
+            left_out=tuple(self._list_left_out(watch)),
+        )
+
+    def _record(self, passed: ProbeResult, file: Path) -> ProbeResult:
+        """Ask every question that a later candidate may get. A server that passed may have had only a few."""
+        watch = self._watch(None)
+        watch.on_progress = lambda stage: self.plan.on_progress(f"recording: {stage}")
+        recorder = Recorder(watch.send)
+        probe = replace(self.probe, compare_answers=not self.risks.logprobs, load_test=False)
+        finding = self._ask(probe, recorder.send, watch, spares_schema=bool(self.risks.schema))
+        blank = StableAnswers(
+            "probe", 1, fingerprint(probe.to_json()), at=format_timestamp(datetime.now(UTC))
+        )
+        answers = recorder.fill(blank, probe, self.candidate.key)
+        if finding.answer is not Answer.YES or not answers.models:
+            reason = finding.description if answers.models else "the name of each model may hold a secret"
+            return replace(passed, verdict=ProbeVerdict.UNKNOWN, summary=f"nothing was recorded: {reason}")
+        requests = tuple(fingerprint(request.to_json()) for request in probe.requests)
+        recording = Recording(url_of(self.candidate), answers, requests, has_schema=not self.risks.schema)
+        write_recording(file, recording)
+        left_out = {each.test: each for each in (*passed.left_out, *self._list_left_out(watch))}
+        return replace(passed, recording=str(file), left_out=tuple(left_out.values()))
+
+    def _ask(self, probe: Probe, send: Send, watch: Watch, *, spares_schema: bool) -> Finding:
+        """Raises Unreachable if the probe is undecided because stable has gone."""
+        circumstances = Circumstances(
+            spares_schema=spares_schema, spares_idle_models=not self.plan.loads_models
+        )
+        try:
+            finding = run_probe(
+                probe, send, nonce=_draw_nonce(), circumstances=circumstances, send_batch=watch.send_batch
+            )
+        except Stopped:
+            finding = _OUT_OF_TIME
+        if finding.answer is Answer.UNKNOWN:
+            for target in filter(None, (self.stable, None if finding.is_broken else self.candidate)):
+                check_listing(target, self._get(target, Api.MODELS))
+        return replace(finding, description=watch.client.mask(finding.description))
+
+    def _list_left_out(self, watch: Watch) -> Iterator[LeftOut]:
+        plan = self.plan
+        recording = self.recording
+        if plan.stable is None and plan.record is None:
+            yield LeftOut(OptionalTest.COMPARISON, "there is only one server", "--against")
+        elif watch.generates and (self.risks.logprobs or Withheld.RISKY in watch.withheld):
+            reason = self.risks.logprobs or "they have crashed SGLang under speculative decoding"
+            yield LeftOut(OptionalTest.LOGPROBS, reason, _RISKY)
+        elif recording and not recording.has_logprobs and watch.generates:
+            yield LeftOut(OptionalTest.LOGPROBS, "the recording has none")
+        if self.risks.schema and watch.generates:
+            yield LeftOut(OptionalTest.JSON_SCHEMA, self.risks.schema, _RISKY)
+        elif recording and not recording.has_schema and watch.generates:
+            yield LeftOut(OptionalTest.JSON_SCHEMA, "the recording has none")
+        if recording and (names := recording.list_missing(self.probe.requests)):
+            yield LeftOut(OptionalTest.REQUESTS, f"the recording lacks {first_few(names)}")
+        idle = [watch.client.mask(excerpt(name)) for name in watch.idle if not self.probe.ignores(name)]
+        if idle and not plan.loads_models:
+            yield LeftOut(OptionalTest.IDLE_MODELS, first_few(idle, 10), "--load-models")
+        if not self.probe.load_test:
+            yield LeftOut(OptionalTest.LOAD_TEST, "it could slow down clients", "--load-test")
+
+
+def _judge(finding: Finding, *, is_compared: bool) -> ProbeVerdict:
+    if finding.answer is Answer.YES:
+        has_changed = finding.answers_changed or finding.vectors_changed
+        return ProbeVerdict.CHANGED if has_changed else ProbeVerdict.PASSED
+    # Without a stable, nothing can excuse a server's own fault.
+    has_failed = finding.answer is Answer.NO or (finding.is_broken and not is_compared)
+    return ProbeVerdict.FAILED if has_failed else ProbeVerdict.UNKNOWN
