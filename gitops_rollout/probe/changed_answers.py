@@ -86,7 +86,8 @@ class AnswerComparer:
         if comparison.distance > limit or stable.is_for_record:
             again = self._ask_stable(ProbeRequest(_REPEATED, served.api), model, [*old])
             limit = choose_limit(compare(old, again))
-        self._report(model, served, comparison, limit)
+        if not stable.is_for_record:
+            self._report(model, served, comparison, limit)
         return ""
 
     def _ask_candidate(self, model: str, api: Api) -> dict[Prompt, ScoredAnswer] | str:

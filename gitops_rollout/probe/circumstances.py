@@ -23,3 +23,5 @@ class Circumstances:
     """Whether no pod may get a JSON schema."""
     spares_idle_models: bool = False
     """Whether no pod may be made to load a model."""
+    max_padding: int = 0
+    """The longest prompt, if stable's recording has no longer one."""

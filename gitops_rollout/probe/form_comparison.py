@@ -28,6 +28,8 @@ _MIN_CHOICES = 12
 _MIN_FAULTS = 4
 _PATIENCE = 4
 """The tries that stable gets to call the tool, or to fill the schema."""
+_TOOL_TOKENS = 16
+"""A chat template that passes the tool on makes the prompt longer than this."""
 _MIN_RECORDED = 4
 """Against fewer answers of stable, chance could explain even a trait that the candidate always has."""
 _RECORDED = 6
@@ -199,6 +201,8 @@ class FormComparer:
     _first_limit: int = 0
     _max_tokens: int = 0
     _may_raise: bool = True
+    _plain_tokens: int = 0
+    """The tokens of stable's prompt without a tool."""
 
     @property
     def _subject(self) -> str:
@@ -217,6 +221,7 @@ class FormComparer:
         self._model = model
         self._first_limit = self._max_tokens = _choose_limit(self.probe, Api.CHAT, served)
         self._may_raise = True
+        self._plain_tokens = 0
         refusals = len(self._refusals)
         for case in CASES:
             if not self._is_due(case, refused=self._refusals[refusals:]):
@@ -282,6 +287,11 @@ class FormComparer:
             pair = self._send(answers)
             if not answers.stable:
                 return
+            if case.feature is None:
+                self._plain_tokens = self._plain_tokens or pair.stable.usage[0]
+            elif self._drops_tool(answers, pair.stable):
+                self._refusals.append(case)
+                return
             if pair.stable.is_for_record:
                 if limit == self._max_tokens and _is_record_complete(answers):
                     break
@@ -297,6 +307,13 @@ class FormComparer:
             self._warn(
                 f"{self._subject}: no answer of the candidate ended in time; raise the probe's timeout"
             )
+
+    def _drops_tool(self, answers: _Answers, stable: Reply) -> bool:
+        """Return whether stable's template leaves the tool out, so that further tries would be in vain."""
+        if answers.case.feature is not AnswerChange.NO_TOOLS or answers.is_comparable:
+            return False
+        tokens = stable.usage[0]
+        return bool(tokens and self._plain_tokens) and abs(tokens - self._plain_tokens) < _TOOL_TOKENS
 
     def _note_differences(self, answers: _Answers) -> bool:
         """Keep the traits that are proven, and return whether another one may be."""

@@ -126,6 +126,7 @@ class _Examination:
         self.conversation = replace(conversation, send=self._send)
         self.context = ContextComparer(self.conversation)
         self.reader = Reader(self.probe, self.conversation.send_once, conversation.nonce)
+        self.reader.max_padding = conversation.circumstances.max_padding
         self.forms = FormComparer(
             self.probe,
             self.conversation.send_once,

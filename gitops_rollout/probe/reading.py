@@ -71,6 +71,7 @@ class Reader:
     """Whether the candidate is behind in questions that have not ended."""
     on_sound: Callable[[], None] = lambda: None
     """Called when a model has answered the short questions soundly."""
+    max_padding: int = field(default=0, init=False)
     padding: int = field(default=0, init=False)
     """The length of the long prompt that both revisions of the current model have read; else 0."""
     _first_tokens: list[float] = field(default_factory=list, init=False)
@@ -97,17 +98,20 @@ class Reader:
     def _choose_paddings(self, model: str, api: Api) -> Sequence[int]:
         """Return the lengths of the long prompt that stable can read without stalling its clients."""
         longest, *_, shortest = _LONG_PROMPTS
+        if self.max_padding:
+            return [size for size in _LONG_PROMPTS if size <= self.max_padding] or [shortest]
         baseline = min(self._first_tokens, default=0)
         if baseline * longest / _QUESTION_TOKENS <= _MAX_STALL_SECONDS:
             return _LONG_PROMPTS
         # The cause may also be a queue or the network, which do not grow with the prompt. So try a short one.
         body = _build_body(api, long_text(shortest, self.nonce) + QUESTIONS[0].prompt(api), _MIN_TOKENS)
-        trial = self.ask(ProbeRequest("questions", api, padding=shortest), model, body, 0).stable
+        trial = self.ask(ProbeRequest("trial", api, padding=shortest), model, body, None).stable
         seconds = self.probe.timeout if trial.ending is Ending.TIMED_OUT else trial.first_token
         per_token = (seconds - baseline) / shortest
         paddings = [size for size in _LONG_PROMPTS if size * per_token <= _MAX_STALL_SECONDS] or [shortest]
         if longest not in paddings:
-            self.warnings.append(f"stable reads prompts slowly, so none had over {paddings[0]} tokens")
+            server = "the server" if trial.is_stand_in else "stable"
+            self.warnings.append(f"{server} reads prompts slowly, so none had over {paddings[0]} tokens")
         return paddings
 
     def _read_text(self, model: str, api: Api, paddings: Sequence[int], max_tokens: int) -> Finding | None:
@@ -155,7 +159,10 @@ class Reader:
         for number, question in enumerate(QUESTIONS):
             prompt = question.prompt(request.api)
             pair = self.ask(request, model, _build_body(request.api, story + prompt, limit), number)
-            if pair.stable.first_token and not (pair.stable.is_stand_in or pair.stable.is_for_record):
+            has_clients = self.probe.is_standalone or not (
+                pair.stable.is_stand_in or pair.stable.is_for_record
+            )
+            if pair.stable.first_token and has_clients:
                 self._first_tokens.append(pair.stable.first_token)
             stable, candidate = (grade_answer(reply, question, limit) for reply in pair)
             if self._hangs(pair, stable):
@@ -179,7 +186,9 @@ class Reader:
             if _find_failures(graded) or not (needs_all or may_fail):
                 break
         self.is_suspicious = False
-        return graded, is_alone and not pair.stable.is_for_record
+        # A rollout also records a broken stable, because the candidate may be its repair.
+        is_judged_alone = self.probe.is_standalone and not story
+        return graded, is_alone and (is_judged_alone or not pair.stable.is_for_record)
 
     def _hangs(self, pair: Pair, stable: Grade) -> bool:
         is_quick = stable in SOUND and pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4
@@ -200,7 +209,7 @@ class Reader:
             return Finding(Answer.NO, reason, fails_most_requests=True, answers=samples)
         old = pair.stable.vectors
         new = pair.candidate.vectors
-        if new is None or pair.stable.is_for_record:
+        if new is None or (pair.stable.is_for_record and not self.probe.is_standalone):
             self.warnings.append(f"not compared: {subject}")
             return None
         self._keep(samples)

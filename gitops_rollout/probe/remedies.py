@@ -26,8 +26,8 @@ _IN_ROLLOUT = Remedies(
     no_key="name a file with its current API key under cluster.probeKeys in the settings",
     no_network=_NETWORK,
     wrong_port=f"check the port that the route names, and {_NETWORK}",
-    no_http="if the engine serves HTTPS, name it under cluster.probeTls in the settings; "
-    "if a mesh requires TLS, let it admit plain HTTP",
+    no_http="if a mesh or the engine requires TLS, allow plain HTTP; "
+    "the probe speaks HTTPS only to the pods under cluster.probeTls in the settings",
     untrusted="correct cluster.probeTls in the settings",
     no_model_info=f"let the pod answer GET {Api.MODEL_INFO} at the route's port, or remove the probe",
     no_list="repair stable, or remove the probe if it has no OpenAI-style API",

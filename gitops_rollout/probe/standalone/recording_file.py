@@ -29,6 +29,8 @@ class Recording:
     """The fingerprints of the ProbeRequests that it has answered."""
     has_schema: bool = True
     """Whether it got the requests with a JSON schema."""
+    padding: int = 0
+    """The length of the longest built-in prompt that it has answered."""
 
     @property
     def has_logprobs(self) -> bool:

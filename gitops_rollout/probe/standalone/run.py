@@ -87,10 +87,13 @@ class _Run:
         if self.stable:
             self.stable, listed = self._connect(self.stable, deadline)
         self._watch(None).check_models(self.recording.answers.models if self.recording else listed)
-        result = self._compare()
-        if plan.record is not None and result.verdict is ProbeVerdict.PASSED:
-            return self._record(result, plan.record)
-        return result
+        if plan.record is not None and plan.stable is None:
+            return self._record(plan.record)
+        compared = self._compare()
+        if plan.record is None or compared.verdict is not ProbeVerdict.PASSED:
+            return compared
+        recorded = self._record(plan.record)
+        return replace(compared, recording=recorded.recording) if recorded.recording else recorded
 
     def build_result(self, verdict: ProbeVerdict, summary: str) -> ProbeResult:
         stable = url_of(self.stable) if self.stable else str(self.plan.stable or "")
@@ -124,46 +127,52 @@ class _Run:
         watch = self._watch(self.stable)
         recording = self.recording
         send: Send = watch.send
+        circumstances = self._find_circumstances()
+        has_logprobs = self.plan.stable is not None and not self.risks.logprobs
         if recording:
             models = watch.select_models(recording.answers.models)
             send = replay_stable(replace(recording.answers, models=models), send)
-        is_compared = self.plan.stable is not None
-        has_logprobs = is_compared and not self.risks.logprobs and (not recording or recording.has_logprobs)
+            circumstances = replace(
+                circumstances,
+                spares_schema=circumstances.spares_schema or not recording.has_schema,
+                max_padding=recording.padding,
+            )
+            has_logprobs = has_logprobs and recording.has_logprobs
         probe = replace(self.probe, compare_answers=self.probe.compare_answers and has_logprobs)
-        spares_schema = bool(self.risks.schema or (recording and not recording.has_schema))
-        finding = self._ask(probe, send, watch, spares_schema=spares_schema)
-        return replace(
-            self.build_result(_judge(finding, is_compared=is_compared), finding.description),
-            answers=finding.answers,
-            distances=tuple(replace(each, model=watch.client.mask(each.model)) for each in finding.distances),
-            left_out=tuple(self._list_left_out(watch)),
-        )
+        return self._ask(probe, send, watch, circumstances)
 
-    def _record(self, passed: ProbeResult, file: Path) -> ProbeResult:
-        """Ask every question that a later candidate may get. A server that passed may have had only a few."""
+    def _record(self, file: Path) -> ProbeResult:
+        """Ask every question that a later candidate may get, and keep the answers if the server passes."""
+        is_second_run = self.plan.stable is not None
         watch = self._watch(None)
         watch.on_progress = lambda stage: self.plan.on_progress(f"recording: {stage}")
         recorder = Recorder(watch.send)
-        probe = replace(self.probe, compare_answers=not self.risks.logprobs, load_test=False)
-        finding = self._ask(probe, recorder.send, watch, spares_schema=bool(self.risks.schema))
-        blank = StableAnswers(
-            "probe", 1, fingerprint(probe.to_json()), at=format_timestamp(datetime.now(UTC))
+        probe = replace(
+            self.probe,
+            compare_answers=self.probe.compare_answers and not self.risks.logprobs,
+            load_test=self.probe.load_test and not is_second_run,
         )
+        result = self._ask(probe, recorder.send, watch, self._find_circumstances())
+        if result.verdict is not ProbeVerdict.PASSED:
+            return result
+        now = format_timestamp(datetime.now(UTC))
+        blank = StableAnswers("probe", 1, fingerprint(probe.to_json()), at=now)
         answers = recorder.fill(blank, probe, self.candidate.key)
-        if finding.answer is not Answer.YES or not answers.models:
-            reason = finding.description if answers.models else "the name of each model may hold a secret"
-            return replace(passed, verdict=ProbeVerdict.UNKNOWN, summary=f"nothing was recorded: {reason}")
+        if not answers.models:
+            summary = "nothing was recorded, because the name of each model may hold a secret"
+            return replace(result, verdict=ProbeVerdict.UNKNOWN, summary=summary)
         requests = tuple(fingerprint(request.to_json()) for request in probe.requests)
-        recording = Recording(url_of(self.candidate), answers, requests, has_schema=not self.risks.schema)
-        write_recording(file, recording)
-        left_out = {each.test: each for each in (*passed.left_out, *self._list_left_out(watch))}
-        return replace(passed, recording=str(file), left_out=tuple(left_out.values()))
+        has_schema = not self.risks.schema
+        write_recording(file, Recording(result.candidate, answers, requests, has_schema, watch.padding))
+        return replace(result, recording=str(file))
 
-    def _ask(self, probe: Probe, send: Send, watch: Watch, *, spares_schema: bool) -> Finding:
-        """Raises Unreachable if the probe is undecided because stable has gone."""
-        circumstances = Circumstances(
-            spares_schema=spares_schema, spares_idle_models=not self.plan.loads_models
+    def _find_circumstances(self) -> Circumstances:
+        return Circumstances(
+            spares_schema=bool(self.risks.schema), spares_idle_models=not self.plan.loads_models
         )
+
+    def _ask(self, probe: Probe, send: Send, watch: Watch, circumstances: Circumstances) -> ProbeResult:
+        """Raises Unreachable if the probe is undecided because a server has gone."""
         try:
             finding = run_probe(
                 probe, send, nonce=_draw_nonce(), circumstances=circumstances, send_batch=watch.send_batch
@@ -173,7 +182,14 @@ class _Run:
         if finding.answer is Answer.UNKNOWN:
             for target in filter(None, (self.stable, None if finding.is_broken else self.candidate)):
                 check_listing(target, self._get(target, Api.MODELS))
-        return replace(finding, description=watch.client.mask(finding.description))
+        mask = watch.client.mask
+        verdict = _judge(finding, is_compared=self.plan.stable is not None)
+        return replace(
+            self.build_result(verdict, mask(finding.description)),
+            answers=finding.answers,
+            distances=tuple(replace(each, model=mask(each.model)) for each in finding.distances),
+            left_out=tuple(self._list_left_out(watch)),
+        )
 
     def _list_left_out(self, watch: Watch) -> Iterator[LeftOut]:
         plan = self.plan

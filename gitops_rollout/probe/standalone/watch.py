@@ -10,7 +10,7 @@ from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.form import find_case
-from gitops_rollout.probe.replies import Pair, Reply, Withheld, excerpt
+from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, excerpt
 from gitops_rollout.probe.standalone.servers import check_login
 from gitops_rollout.probe.targets import Target
 
@@ -29,6 +29,8 @@ class Watch:
     """The listed models that a server has not loaded."""
     generates: bool = False
     """Whether a model has generated text."""
+    padding: int = 0
+    """The length of the longest built-in prompt that was answered."""
     _has_served: set[Target] = field(default_factory=set)
     _stages: set[str] = field(default_factory=set)
 
@@ -77,6 +79,8 @@ class Watch:
         if reply.status == 200:
             self._has_served.add(target)
             self.generates |= call.api.generates
+            if call.is_read and call.request and reply.ending is Ending.COMPLETE and not reply.defect:
+                self.padding = max(self.padding, call.request.padding)
         elif target not in self._has_served and not (call.request and call.request.expect.status != 200):
             check_login(target, reply)
 
