@@ -16,8 +16,9 @@ from gitops_rollout.probe.grading import _ENOUGH_TOKENS
 from gitops_rollout.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.probe.questions import QUESTIONS
 from gitops_rollout.probe.reading import _MIN_TOKENS, _build_body, _choose_limit
+from gitops_rollout.probe.remedies import advise_setting
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _MAX_PAIRS = 20
 _CHANCE = 1e-4
@@ -27,6 +28,8 @@ _MIN_CHOICES = 12
 _MIN_FAULTS = 4
 _PATIENCE = 4
 """The tries that stable gets to call the tool, or to fill the schema."""
+_TOOL_TOKENS = 16
+"""A chat template that passes the tool on makes the prompt longer than this."""
 _MIN_RECORDED = 4
 """Against fewer answers of stable, chance could explain even a trait that the candidate always has."""
 _RECORDED = 6
@@ -109,7 +112,7 @@ _MISSES = {
 class _Difference(NamedTuple):
     change: AnswerChange | None
     description: str
-    samples: tuple[str, ...]
+    samples: tuple[Sample, ...]
 
 
 @dataclass(slots=True)
@@ -119,7 +122,7 @@ class _Answers:
     case: Case
     stable: list[Form] = field(default_factory=list)
     candidate: list[Form] = field(default_factory=list)
-    samples: list[str] = field(default_factory=list)
+    samples: list[Sample] = field(default_factory=list)
 
     @property
     def is_comparable(self) -> bool:
@@ -188,6 +191,7 @@ class FormComparer:
     warnings: list[str]
     is_suspicious: bool = False
     """Whether the candidate is behind in requests that have not ended."""
+    spares_schema: bool = field(default=False, kw_only=True)
     _models: int = 0
     _seconds: float = 0
     _refusals: list[Case] = field(default_factory=list)
@@ -197,6 +201,8 @@ class FormComparer:
     _first_limit: int = 0
     _max_tokens: int = 0
     _may_raise: bool = True
+    _plain_tokens: int = 0
+    """The tokens of stable's prompt without a tool."""
 
     @property
     def _subject(self) -> str:
@@ -215,6 +221,7 @@ class FormComparer:
         self._model = model
         self._first_limit = self._max_tokens = _choose_limit(self.probe, Api.CHAT, served)
         self._may_raise = True
+        self._plain_tokens = 0
         refusals = len(self._refusals)
         for case in CASES:
             if not self._is_due(case, refused=self._refusals[refusals:]):
@@ -239,6 +246,8 @@ class FormComparer:
             return False
         if case.feature is None:
             return True
+        if case.feature is AnswerChange.NO_JSON_SCHEMA and self.spares_schema:
+            return False
         refused = [*refused, *(other for other in CASES if self._refusals.count(other) >= _MAX_REFUSALS)]
         is_refused = any(other.feature is case.feature for other in refused)
         return self._models <= _MODELS_WITH_FEATURES and not is_refused and not self._is_settled(case.feature)
@@ -268,7 +277,7 @@ class FormComparer:
             f"{self._subject}: the candidate stopped serving after a request {answers.case.subject}, which "
             f"stable was spared; if stable cannot serve it either, {self._advise([answers.case.feature])}"
         )
-        return Finding(Answer.UNKNOWN, reason, samples=tuple(answers.samples))
+        return Finding(Answer.UNKNOWN, reason, answers=tuple(answers.samples), is_broken=True)
 
     def _ask(self, answers: _Answers) -> None:
         """Repeat one kind of request for as long as it may show a difference."""
@@ -277,6 +286,11 @@ class FormComparer:
             limit = self._max_tokens
             pair = self._send(answers)
             if not answers.stable:
+                return
+            if case.feature is None:
+                self._plain_tokens = self._plain_tokens or pair.stable.usage[0]
+            elif self._drops_tool(answers, pair.stable):
+                self._refusals.append(case)
                 return
             if pair.stable.is_for_record:
                 if limit == self._max_tokens and _is_record_complete(answers):
@@ -293,6 +307,13 @@ class FormComparer:
             self._warn(
                 f"{self._subject}: no answer of the candidate ended in time; raise the probe's timeout"
             )
+
+    def _drops_tool(self, answers: _Answers, stable: Reply) -> bool:
+        """Return whether stable's template leaves the tool out, so that further tries would be in vain."""
+        if answers.case.feature is not AnswerChange.NO_TOOLS or answers.is_comparable:
+            return False
+        tokens = stable.usage[0]
+        return bool(tokens and self._plain_tokens) and abs(tokens - self._plain_tokens) < _TOOL_TOKENS
 
     def _note_differences(self, answers: _Answers) -> bool:
         """Keep the traits that are proven, and return whether another one may be."""
@@ -335,8 +356,8 @@ class FormComparer:
         if self._is_settled(AnswerChange.NO_STOP):
             new -= {Mark.ENDLESS}  # proving it again for each kind of request would take minutes
         answers.candidate.append(new)
-        shown = f"stable: {_show(pair.stable)}; " if has_stable and not pair.stable.is_recorded else ""
-        answers.samples.append(f'"{quote(case.prompt(number))}" {shown}candidate: {_show(pair.candidate)}')
+        shown = _show(pair.stable) if has_stable and not pair.stable.is_recorded else ""
+        answers.samples.append(Sample(f'"{quote(case.prompt(number))}"', shown, _show(pair.candidate)))
         called = [reply for reply in pair if not reply.is_recorded]
         self._seconds += max((_waited(reply, self.probe) for reply in called), default=0)
         self._adjust_limit(called, old if has_stable else frozenset(), new)
@@ -375,12 +396,12 @@ class FormComparer:
             Answer.NO,
             f"{self._subject}, unlike stable: {reason}{remedy}",
             fails_most_requests=None in changes,
-            samples=tuple(samples)[:_MAX_SAMPLES],
+            answers=tuple(samples)[:_MAX_SAMPLES],
         )
 
     def _advise(self, changes: Sequence[AnswerChange | None]) -> str:
         names = sorted({*self.probe.answer_changes, *filter(None, changes)})
-        return f"write answerChanges: [{', '.join(names)}]"
+        return advise_setting(self.probe, f"answerChanges: [{', '.join(names)}]")
 
     def _warn(self, warning: str) -> None:
         if warning not in self.warnings:
@@ -404,7 +425,7 @@ def describe_leak(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
     if probe.allows(change):
         return ""
     line = f"answerChanges: [{', '.join(sorted((*probe.answer_changes, change)))}]"
-    return f"has {leak} in its content, unlike stable; if that is intended, write {line}"
+    return f"has {leak} in its content, unlike stable; if that is intended, {advise_setting(probe, line)}"
 
 
 def _is_refused(stable: Sequence[Form]) -> bool:
