@@ -105,6 +105,7 @@ def main():
     parser.add_argument("--against", choices=("live", "recorded"), default="recorded")
     parser.add_argument("--time", action="store_true", help="only time a restart, with default options")
     args = parser.parse_args()
+    os.environ["OMP_WAIT_POLICY"] = "passive"  # on busy cores, two threads that spin starve each other
     folder = args.folder.resolve()
     folder.mkdir(parents=True, exist_ok=True)
     cases = [case for case in list_cases() if re.search(args.pattern, str(case))]
