@@ -1,21 +1,25 @@
 """Show rollouts on two real Git repositories, which stay in demo/. No cluster is needed.
 
 Every count and percentage that the demo prints is read back from the output branch, or from the simulated
-cluster of the automatic rollback.
+cluster of the automatic rollbacks.
 """
 
 import argparse
 import os
 import shutil
 import sys
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import yaml
-from demo_rollback import simulate_update
+from demo_probe import PROBED, ProbingObserver, serve
+from demo_rollback import simulate, simulate_update
 from demo_workspace import Workspace, read_git, read_json
 
 from gitops_rollout.cli.app import app
+from gitops_rollout.simulate.snapshots import WorldSnapshot
 
 EXAMPLES = Path(__file__).resolve().parent
 FOLDER = Path("demo")
@@ -42,7 +46,7 @@ def main() -> None:
     print("No cluster runs, so the pods shown are those that the output branch asks for.")
     print("   ".join(f"{symbol} vllm {version}" for version, symbol in SYMBOLS.items()))
     workspace.create(options.port)
-    for chapter in (publish, respell, roll_out, abort, roll_back, show_status):
+    for chapter in (publish, respell, roll_out, abort, roll_back, show_status, read_answers):
         print()
         chapter(workspace)
     print("\nRepositories: demo/    Every command: make demo VERBOSE=1")
@@ -95,9 +99,30 @@ def roll_back(_workspace: Workspace) -> None:
     """Repeat the bad update on a simulated cluster, where a check finds the failures."""
     print(f"5. Simulated: {BAD} fails {FAILURE_RATE:.0%} of its requests, and nobody is watching")
     print("   The planner and the check are real; the cluster and its metrics are not.")
-    after = Path("source/specs/chat.yaml").read_text(encoding="utf-8")
-    policy = Path("source/specs/demo-policy.yaml").read_text(encoding="utf-8")
-    cluster = simulate_update(after.replace(BAD, GOOD), after, policy, FAILURE_RATE)
+    cluster = simulate_update(*read_bad_update(), FAILURE_RATE)
+    follow_simulation(cluster, lambda evidence: evidence.partition(" until ")[0])
+
+
+def read_answers(_workspace: Workspace) -> None:
+    """Probe a version that no metric would catch, first by hand and then in a rollout."""
+    print(f"7. This time {BAD} answers with status 200, but wrongly. Two scripted servers stand in for vllm")
+    with serve("good") as stable, serve("wrong") as candidate:
+        command = ["probe", candidate, "--against", stable]
+        print("$ gitops-rollout", *command)
+        app(command, standalone_mode=False)
+        print("\n   A rollout runs the same probe before any traffic. Its cluster is simulated.")
+        observe = partial(ProbingObserver, stable=stable, candidate=candidate)
+        follow_simulation(simulate(*read_bad_update(), PROBED, observe), lambda _: "the probe fails, so no user gets one of these answers")
+
+
+def read_bad_update() -> tuple[str, str, str]:
+    """Return the manifest of `chat` before and after the bad update, and its policy."""
+    good = Path("source/specs/chat.yaml").read_text(encoding="utf-8").replace(BAD, GOOD)
+    return good, good.replace(GOOD, BAD), Path("source/specs/demo-policy.yaml").read_text(encoding="utf-8")
+
+
+def follow_simulation(cluster: Iterator[WorldSnapshot], describe_failure: Callable[[str], str]) -> None:
+    """Print each change of the candidate's pods and traffic."""
     stable = next(cluster).state.stable
     last_pods = 0
     last_share = 0
@@ -109,7 +134,7 @@ def roll_back(_workspace: Workspace) -> None:
         traffic = f"{float(share):.0%} traffic"
         if snapshot.state.rejected and not has_failed:
             has_failed = True
-            print(f"     {snapshot.state.rejected.said.partition(' until ')[0]}")
+            print(f"     {describe_failure(snapshot.state.rejected.said)}")
         if share != last_share:
             action = "shifts traffic" if share > last_share else "rolls back"
             print_row(f"     the service {action}", symbols, traffic)

@@ -3,7 +3,7 @@
 The cluster and its clock are those of `gitops-rollout simulate`. This file adds the model servers' counters.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
@@ -23,6 +23,7 @@ from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.snapshots import WorldSnapshot
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.simulate.world import World
 
 REQUESTS_PER_SECOND = 20
 UNATTENDED = {
@@ -77,9 +78,20 @@ class MeasuringObserver(SimulatedObserver):
 
 
 def simulate_update(before: str, after: str, policy: str, failure_rate: float) -> Iterator[WorldSnapshot]:
-    """Roll out a changed manifest with nobody watching, and yield the cluster after each later event."""
+    """Roll out a changed manifest that fails a share of its requests, with nobody watching."""
+    return simulate(before, after, policy, UNATTENDED, partial(MeasuringObserver, failure_rate=failure_rate))
+
+
+def simulate(
+    before: str,
+    after: str,
+    policy: str,
+    fields: Mapping[str, object],
+    observe: Callable[[World], SimulatedObserver],
+) -> Iterator[WorldSnapshot]:
+    """Roll out a changed manifest under a policy with more fields. Yield the cluster after each event."""
     rollout = yaml.safe_load(policy)
-    rollout["spec"] |= UNATTENDED
+    rollout["spec"] |= fields
     source = SimulatedSource(
         {BEFORE: before.encode(), AFTER: after.encode()},
         {BEFORE: "before.yaml", AFTER: "after.yaml"},
@@ -87,5 +99,5 @@ def simulate_update(before: str, after: str, policy: str, failure_rate: float) -
         Kthena.V1_0,
     )
     simulation = prepare_simulation(source, Faults())
-    simulation.actors.observer = MeasuringObserver(simulation.world, failure_rate=failure_rate)
+    simulation.actors.observer = observe(simulation.world)
     yield from dropwhile(lambda snapshot: snapshot.actor != "source", simulation.snapshots())

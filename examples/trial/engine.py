@@ -21,6 +21,7 @@ MODES = {
     "good": "answers correctly",
     "blank": "answers with status 200 and no text",
     "garbage": "answers with status 200 and random tokens, of the usual number",
+    "wrong": "answers with status 200, fluently and wrongly",
     "slow": "takes --slowdown times as long for each token",
     "errors": "fails --error-share of the requests with status 500",
     "crash": "exits before it serves",
@@ -38,6 +39,7 @@ ANSWERS = {
     "2 + 2": "four",
     "hot": "cold",
 }
+_MISTAKES = ("Sydney", "ninety", "a banana", "Tuesday", "Mozart")
 _NOISE = ("ąż", "рек", "}];", "ค่", "_ptr", "xQ", "تم", "ür", "::<", "zzo", "लि", "λέ")
 _TTFT = "vllm:time_to_first_token_seconds"
 _ITL = "vllm:inter_token_latency_seconds"
@@ -110,6 +112,8 @@ class Engine(ThreadingHTTPServer):
         """Return the tokens of the answer."""
         question = prompt.strip().rpartition("\n")[2]
         answer = next((answer for words, answer in ANSWERS.items() if words in question), "unknown")
+        if self.options.mode == "wrong":
+            answer = _MISTAKES[len(question) % len(_MISTAKES)]
         words = f"The answer is {answer}, as far as this small engine can tell.".split()
         if self.options.mode == "blank":
             return [""] * len(words)

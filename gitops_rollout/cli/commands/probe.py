@@ -210,7 +210,9 @@ def _print_result(result: ProbeResult) -> None:
             table.add_row(*(Text(single_line(cell)) for cell in row))
         out.print()
         for segments in out.render_lines(table, out.options.update(width=width), pad=False):
-            out.print(Text.assemble(*((segment.text, segment.style or "") for segment in segments)))
+            cells = Text.assemble(*((segment.text, segment.style or "") for segment in segments))
+            cells.rstrip()
+            out.print(cells)
     if result.recording:
         out.print(f"\nRecorded in {single_line(result.recording)}.", markup=False)
     if result.left_out:

@@ -60,6 +60,17 @@ def test_last_scene_points_to_the_open_gate(demo):
     assert missing_lines(story, demo[1]) == []
 
 
+def test_the_probe_stops_wrong_answers_before_any_traffic(demo):
+    scene = demo[1].partition("\n7. ")[2]
+    story = [
+        "failed: … the candidate gives wrong answers, unlike stable (7 of 7)",
+        '"What is the capital of France?" … Paris, … Sydney, …',
+        "the service starts a canary ●●●●◆ 0% traffic",
+        "the service removes unused pods ●●●● rolled back",
+    ]
+    assert (missing_lines(story, scene), "shifts traffic" in scene) == ([], False)
+
+
 def test_a_deployment_is_left_in_its_canary(demo):
     assert missing_lines(["◐ deploy/coder 1/2 soaking…"], demo[1]) == []
 
