@@ -112,7 +112,10 @@ def read_answers(_workspace: Workspace) -> None:
         app(command, standalone_mode=False)
         print("\n   A rollout runs the same probe before any traffic. Its cluster is simulated.")
         observe = partial(ProbingObserver, stable=stable, candidate=candidate)
-        follow_simulation(simulate(*read_bad_update(), PROBED, observe), lambda _: "the probe fails, so no user gets one of these answers")
+        follow_simulation(
+            simulate(*read_bad_update(), PROBED, observe),
+            lambda _: "the probe fails, so no user gets one of these answers",
+        )
 
 
 def read_bad_update() -> tuple[str, str, str]:

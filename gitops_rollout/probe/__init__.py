@@ -4,7 +4,8 @@ It is an external check that the service reports itself, so the planner sees onl
 `judge`, which tests that the candidate serves requests and then compares its answers with stable's.
 
 - Running: `prober` runs probes beside the passes, `pod_calls` runs one, and `client` sends its requests.
-  These three do the I/O. `targets` chooses the two pods, and `conversation` puts one request to both.
+  These three do the I/O. `targets` chooses the two pods, `tls` verifies them, and `conversation` puts one
+  request to both.
 - One response: `replies`, `grading` and `vectors` interpret it, and `markup` finds unparsed tokens in it.
 - Answers: `reading` compares those to the built-in `questions`, and `form_comparison` their `form`.
   `changed_answers` notices fluent but different ones by their `distance`.
@@ -13,4 +14,5 @@ It is an external check that the service reports itself, so the planner sees onl
 - Limits: `circumstances` and `load_conditions` decide how far a run may go. `engines` and `logprobs_risk`
   avoid requests that could crash an engine. `accepted_changes` allows the changes that a merge has approved.
 - Without a spare GPU: `recording` keeps stable's answers before it stops.
+- Outside a rollout: `standalone` probes servers by their URLs. `remedies` has the advice for both uses.
 """

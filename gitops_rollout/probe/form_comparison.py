@@ -310,7 +310,12 @@ class FormComparer:
 
     def _drops_tool(self, answers: _Answers, stable: Reply) -> bool:
         """Return whether stable's template leaves the tool out, so that further tries would be in vain."""
-        if answers.case.feature is not AnswerChange.NO_TOOLS or answers.is_comparable:
+        # A gateway may estimate the count from the messages alone, so one miss is not enough.
+        if (
+            answers.case.feature is not AnswerChange.NO_TOOLS
+            or answers.is_comparable
+            or len(answers.stable) < 2
+        ):
             return False
         tokens = stable.usage[0]
         return bool(tokens and self._plain_tokens) and abs(tokens - self._plain_tokens) < _TOOL_TOKENS

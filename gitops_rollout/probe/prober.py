@@ -23,7 +23,7 @@ from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.kinds.revision.shared_cache import find_shared_caches
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.net.tls import Tls, load_tls
+from gitops_rollout.probe.tls import Tls, load_tls
 from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.load_conditions import choose_error_limit, find_load_obstacle

@@ -8,7 +8,6 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import ip_address
-from typing import TYPE_CHECKING
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
@@ -18,6 +17,7 @@ from gitops_rollout.kinds.observation.ports import PodPorts, is_for_metrics
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import list_exporters
 from gitops_rollout.probe.client_ports import ClientPort, list_ports
+from gitops_rollout.probe.tls import Tls
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.facts import ObservedPod, PodState
 from gitops_rollout.rollout.state.model import State
@@ -27,9 +27,6 @@ from gitops_rollout.traffic.kthena.objects import pd_group
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
 from gitops_rollout.traffic.pool_roles import Roles
 from gitops_rollout.traffic.pools import Pool
-
-if TYPE_CHECKING:
-    from gitops_rollout.net.tls import Tls
 
 
 class NoTarget(Exception):
@@ -56,7 +53,7 @@ class Target:
     """Its node, unless the pod has whole GPUs of its own."""
     prefill: str = ""
     """The address and port of a prefill pod of its pool, which a picker would name to its sidecar."""
-    tls: "Tls | None" = field(default=None, kw_only=True)
+    tls: Tls | None = field(default=None, kw_only=True)
     key: str = field(default="", kw_only=True, repr=False)
     """Its own API key, in place of the client's."""
     path: str = field(default="", kw_only=True)
@@ -82,7 +79,7 @@ class TargetFinder:
     services: Mapping[str, Object] = field(default_factory=dict)
     """The Services of its namespace by name, as the source has them."""
     list_nodes: Callable[[], Sequence[Object]] = tuple
-    tls: "Tls | None" = field(default=None, kw_only=True)
+    tls: Tls | None = field(default=None, kw_only=True)
     """For all revisions alike, because the candidate must serve stable's clients."""
 
     def find(self, revision: str, turn: int = 0) -> Target | None:

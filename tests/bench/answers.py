@@ -11,7 +11,7 @@ import string
 import struct
 import sys
 from collections import Counter
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from random import Random
 
@@ -49,6 +49,8 @@ class Model:
     """The chance that it reasons."""
     reasoning_fields: tuple = ("reasoning",)
     finishes: tuple = ("stop", "tool_calls")
+    tool_tokens: int = field(default=60, kw_only=True)
+    """The tokens that its chat template adds for a tool."""
     usage: object = lambda prompt, completion: (prompt, completion, prompt + completion)
     obeys: float = 1
     """The chance that it calls an offered tool, or follows a schema."""
@@ -106,6 +108,7 @@ class Model:
         if calls and not self.call_in_content:
             function = {"name": "get_weather", "arguments": self.call}
             deltas.append({"tool_calls": [{"id": self.call_id, "function": function}]})
+        words += self.tool_tokens * ("tools" in body)
         return self._respond(body, deltas[: body["max_tokens"]], words)
 
     def _respond(self, body, deltas, words):

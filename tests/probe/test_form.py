@@ -51,6 +51,12 @@ def test_change_fails_until_the_advised_line_is_written(name, stops_first):
     assert f"until answerChanges is removed: {names}" in result.description
 
 
+@pytest.mark.parametrize(("tool_tokens", "asked"), [(0, 2), (60, 8)])
+def test_a_template_that_drops_the_tool_ends_the_tries(tool_tokens, asked):
+    stable, candidate = (Spy(Model(obeys=0, tool_tokens=tool_tokens)) for _ in range(2))
+    assert (probe_models(stable, candidate, 1).answer, stable.count("tools")) == (Answer.YES, asked)
+
+
 def test_leftover_declaration_allows_neither_the_reverse_nor_a_blank():
     result = probe_models(REASONER, CHAT, 1, probe=declare("newReasoning"))
     assert result.description.endswith("write answerChanges: [newReasoning, noReasoning]")

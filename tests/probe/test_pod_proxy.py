@@ -10,6 +10,7 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.probe.tls import load_tls
 from gitops_rollout.pipeline.connections import _open_pod_proxy
 from gitops_rollout.probe import client
 from gitops_rollout.probe.judge import run_probe
@@ -17,7 +18,7 @@ from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer
 from tests.e2e.cluster import PodTunnel
 from tests.servers.api_server import TOKEN, UNPRIVILEGED_TOKEN
-from tests.servers.engine import Engine, serve_engine
+from tests.servers.engine import Engine, issue_certificate, serve_engine
 from tests.servers.kthena import MERGE
 
 LISTENING = "127.0.0.1"
@@ -34,13 +35,14 @@ class Pods:
     tunnelled: list = field(default_factory=list)
     released: Event = field(default_factory=Event)
 
-    def probe(self, candidate, address, *, token=TOKEN, key="", timeout=10):
+    def probe(self, candidate, address, *, token=TOKEN, key="", timeout=10, tls=None):
         kubeconfig = self.folder / "kubeconfig"
         kubeconfig.write_text(json.dumps(self.server.kubeconfig(token)), encoding="utf-8")
         proxy = _open_pod_proxy(ClusterSettings("test", str(kubeconfig)), "default")
+        stable = Engine(key=key, tls=candidate.tls)
         with ExitStack() as stack:
-            ports = [stack.enter_context(serve_engine(engine)) for engine in (Engine(key=key), candidate)]
-            targets = [Target(self._create(stack), "uid", address, port) for port in ports]
+            ports = [stack.enter_context(serve_engine(engine)) for engine in (stable, candidate)]
+            targets = [Target(self._create(stack), "uid", address, port, tls=tls) for port in ports]
             return run_probe(Probe(), client.PodClient(*targets, timeout, key, proxy=proxy).send)
 
     def _create(self, stack):
@@ -98,6 +100,12 @@ def test_a_firewall_between_the_api_server_and_the_pods_is_no_hung_engine(pods):
 def test_an_engine_s_key_goes_only_to_its_address(pods):
     assert pods.probe(Engine(key="a-long-secret"), LISTENING, key="a-long-secret").answer is Answer.YES
     assert pods.tunnelled == []
+
+
+def test_pods_that_serve_https_are_reached_through_the_api_server(pods, tmp_path):
+    candidate = Engine(tls=issue_certificate(tmp_path / "ca.pem", "chat.serving.svc"))
+    tls = load_tls(str(tmp_path / "ca.pem"), "chat.serving.svc")
+    assert pods.probe(candidate, NOT_LISTENING, tls=tls).answer is Answer.YES
 
 
 def test_the_service_in_the_cluster_calls_the_addresses():

@@ -21,7 +21,7 @@ from tests.cluster.support.stage import KthenaPlayers
 from tests.drawn import LONG
 from tests.probe.support import EMBEDS, MARKS
 from tests.servers.api_server import wait_until
-from tests.servers.engine import Engine, Engines
+from tests.servers.engine import Engine, Engines, issue_certificate
 from tests.service.dashboard_server import serve_dashboard
 
 pytestmark = pytest.mark.slow
@@ -122,6 +122,25 @@ def test_unknown_is_shown_and_retried_and_a_rename_can_be_declared(canary, tmp_p
     assert canary.until("WaitingForGate", merges=0).gate.step == "canary-traffic"
     assert "probe: passed" in gitrepo.git(canary.team.output, "log", "-1", "--format=%B", *canary.gates())
     assert "s3cret" not in gitrepo.git(canary.team.output, "log", "-p", "--all")
+
+
+def test_pods_that_serve_https_are_verified_before_they_get_the_key(canary, tmp_path):
+    tls = issue_certificate(tmp_path / "ca.pem", "chat.serving.svc")
+    (tmp_path / "key").write_text("s3cret")
+    candidate = Engine(key="s3cret", tls=tls)
+    start(canary, {}, candidate, Engine(key="s3cret", tls=tls))
+    cluster = canary.settings["pipelines"][0]["cluster"]
+    cluster["probeKeys"] = [{"namespace": canary.namespace, "keyFile": str(tmp_path / "key")}]
+    entry = {"namespace": canary.namespace, "caFile": str(tmp_path / "ca.pem"), "serverName": "other.svc"}
+    cluster["probeTls"] = [entry]
+    (check,) = canary.until("WaitingForCheck", merges=0).external_checks
+    assert ("cannot be verified" in check.reason, candidate.received) == (True, [])
+
+    del entry["serverName"]
+    assert (canary.until("Soaking", merges=0).external_checks[0].state, was_ever_routed(canary)) == (
+        "passed",
+        True,
+    )
 
 
 def test_garbage_never_gets_a_weight_and_a_slow_starter_does(canary, monkeypatch):

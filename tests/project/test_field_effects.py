@@ -64,6 +64,7 @@ REFUSED_WHERE_UNUSED = {
     "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
     "contextLength compareAnswers loadTest",
     "ProbeKeyModel": "namespace workload keyFile",
+    "ProbeTlsModel": "namespace workload caFile serverName",
     "GatewayModel": "parentRefs hostnames matches component backend",
     "ReleaseGroupModel": "components",
     "ContractModel": "edge contract",

@@ -12,8 +12,11 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from random import Random
+from ssl import PROTOCOL_TLS_SERVER, SSLContext
 from threading import Event, Thread
 from unittest.mock import patch
+
+import trustme
 
 from gitops_rollout.probe.client import PodClient
 from tests.servers.kthena import MERGE
@@ -47,6 +50,12 @@ class Engine:
     """Whether a connection stays open after a JSON answer. Its first answer after `released` closes it."""
     confidence: Callable[[], float] | None = lambda: 0.8
     """The probability of an answer's first token. None makes a request for it fail."""
+    tls: SSLContext | None = None
+    owner: str = ""
+    pages: dict = field(default_factory=dict)
+    """The status and the text of further paths. They may replace the list of models."""
+    prefix: str = ""
+    """The part of every path before `/v1`."""
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -54,14 +63,21 @@ class _Handler(BaseHTTPRequestHandler):
         self.server.engine.received.append((self.path, None, self.headers["Authorization"]))
         if self.server.engine.fault == "loading":
             return self._error(503, "Loading model")
+        engine = self.server.engine
+        if not self.path.startswith(engine.prefix):
+            return self._error(404, "Not Found")
+        if self.path in engine.pages:
+            status, page = engine.pages[self.path]
+            self._start(status, "text/plain")
+            return self.wfile.write(page.encode())
         # llama.cpp lists its model without a key.
-        return self._json(
-            200, {"object": "list", "data": [{"id": name} for name in self.server.engine.models]}
-        )
+        owner = {"owned_by": engine.owner} if engine.owner else {}
+        return self._json(200, {"object": "list", "data": [{"id": name, **owner} for name in engine.models]})
 
     def do_POST(self):
         engine, body = self.server.engine, json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         engine.received.append((self.path, body, self.headers["Authorization"]))
+        self.path = self.path.removeprefix(engine.prefix)
         refusals = (
             (engine.key and self.headers["Authorization"] != f"Bearer {engine.key}", 401, "Invalid API Key"),
             (isinstance(engine.fault, int), engine.fault, f"no, {self.headers['Authorization']}"),
@@ -148,12 +164,23 @@ class _Handler(BaseHTTPRequestHandler):
         """Keep the test's output clean."""
 
 
+def issue_certificate(authority_file, *names):
+    """Write a new authority's certificate, and return the context of a server with these names."""
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path(authority_file)
+    context = SSLContext(PROTOCOL_TLS_SERVER)
+    authority.issue_cert(*names).configure_cert(context)
+    return context
+
+
 @contextmanager
 def serve_engine(engine, address="127.0.0.1", port=0):
     """Serve an engine on loopback, and yield its port."""
     with ThreadingHTTPServer((address, port), _Handler) as server:
         server.socket.listen(64)  # a load test opens more connections at once than the default allows
         server.engine = engine
+        if engine.tls:
+            server.socket = engine.tls.wrap_socket(server.socket, server_side=True)
         Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         try:
             yield server.server_port

@@ -1,7 +1,7 @@
 """The commands of `gitops-rollout`, in modules named after them.
 
 - Setting up and leaving: `init`, `adopt`, `import_history`, `doctor` and `export`.
-- Without a cluster: `diff_and_validate`, `simulate`, `schemas` and `explain`.
+- Without a cluster: `probe`, `diff_and_validate`, `simulate`, `schemas` and `explain`.
 - Running passes: `run` and `once_and_plan`.
 - Watching a rollout: `status`, `wait` and `history_and_render`.
 - Steering it: `gate`, `check`, `promote` and `rollback`, which also holds `abort` and `resume`.

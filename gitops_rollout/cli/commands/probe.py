@@ -119,15 +119,17 @@ def probe(args: _Options) -> None:
     with console.spinner("Probing"):
         result = probe_servers(plan)
     as_json = printable_json(result.to_json(), indent=2) + "\n"
-    if args.form is _Format.TEXT:
-        _print_result(result)
-    else:
-        typer.echo(as_json if args.form is _Format.JSON else result.to_markdown(), nl=False)
+    # Neither a closed pipe nor a full disk may cost the other outputs.
+    try:
+        _write(args.json_file, as_json)
+        _write(args.markdown_file, result.to_markdown())
+    finally:
+        if args.form is _Format.TEXT:
+            _print_result(result)
+        else:
+            typer.echo(as_json if args.form is _Format.JSON else result.to_markdown(), nl=False)
     if args.record is not None and not result.recording:
         console.show_warning(f"{args.record} was not written, because the server did not pass")
-    for file, content in ((args.json_file, as_json), (args.markdown_file, result.to_markdown())):
-        if file is not None:
-            _write(file, content)
     raise typer.Exit(_ENDINGS[result.verdict][0])
 
 
@@ -221,7 +223,9 @@ def _print_result(result: ProbeResult) -> None:
         out.print(fill(single_line(str(each)), width, "- ", "  "), markup=False)
 
 
-def _write(file: Path, content: str) -> None:
+def _write(file: Path | None, content: str) -> None:
+    if file is None:
+        return
     try:
         file.write_text(content, encoding="utf-8")
     except OSError as error:

@@ -172,26 +172,29 @@ class _Run:
         )
 
     def _ask(self, probe: Probe, send: Send, watch: Watch, circumstances: Circumstances) -> ProbeResult:
-        """Raises Unreachable if the probe is undecided because a server has gone."""
+        """Raises Unreachable if a server has gone meanwhile, unless the result blames it."""
         try:
             finding = run_probe(
                 probe, send, nonce=_draw_nonce(), circumstances=circumstances, send_batch=watch.send_batch
             )
         except Stopped:
             finding = _OUT_OF_TIME
-        if finding.answer is Answer.UNKNOWN:
-            for target in filter(None, (self.stable, None if finding.is_broken else self.candidate)):
-                check_listing(target, self._get(target, Api.MODELS))
+        stable = watch.client.stable
+        if stable and finding.answer is not Answer.NO:
+            check_listing(stable, self._get(stable, Api.MODELS))
+        if finding.answer is Answer.UNKNOWN and not finding.is_broken:
+            check_listing(self.candidate, self._get(self.candidate, Api.MODELS))
+        finding = _require_evidence(finding, watch)
         mask = watch.client.mask
         verdict = _judge(finding, is_compared=self.plan.stable is not None)
         return replace(
             self.build_result(verdict, mask(finding.description)),
             answers=finding.answers,
             distances=tuple(replace(each, model=mask(each.model)) for each in finding.distances),
-            left_out=tuple(self._list_left_out(watch)),
+            left_out=tuple(self._list_left_out(watch, finding)),
         )
 
-    def _list_left_out(self, watch: Watch) -> Iterator[LeftOut]:
+    def _list_left_out(self, watch: Watch, finding: Finding) -> Iterator[LeftOut]:
         plan = self.plan
         recording = self.recording
         if plan.stable is None and plan.record is None:
@@ -201,6 +204,9 @@ class _Run:
             yield LeftOut(OptionalTest.LOGPROBS, reason, _RISKY)
         elif recording and not recording.has_logprobs and watch.generates:
             yield LeftOut(OptionalTest.LOGPROBS, "the recording has none")
+        elif plan.stable and finding.answer is Answer.YES and watch.generates and not finding.distances:
+            reason = "a server returned too few" if self.probe.compare_answers else "compareAnswers is false"
+            yield LeftOut(OptionalTest.LOGPROBS, reason)
         if self.risks.schema and watch.generates:
             yield LeftOut(OptionalTest.JSON_SCHEMA, self.risks.schema, _RISKY)
         elif recording and not recording.has_schema and watch.generates:
@@ -212,6 +218,20 @@ class _Run:
             yield LeftOut(OptionalTest.IDLE_MODELS, first_few(idle, 10), "--load-models")
         if not self.probe.load_test:
             yield LeftOut(OptionalTest.LOAD_TEST, "it could slow down clients", "--load-test")
+
+
+def _require_evidence(finding: Finding, watch: Watch) -> Finding:
+    """A rollout goes on past a broken stable, or a model of an unknown kind. Here that would be no test."""
+    stable = watch.client.stable
+    if finding.answer is not Answer.YES:
+        return finding
+    if not finding.requests:
+        reason = f"no model answered a request to chat, complete, embed or rerank; {finding.description}"
+    elif stable and stable not in watch.has_served:
+        reason = f"nothing was compared, because stable {watch.fault}; {finding.description}"
+    else:
+        return finding
+    return replace(finding, answer=Answer.UNKNOWN, description=reason)
 
 
 def _judge(finding: Finding, *, is_compared: bool) -> ProbeVerdict:

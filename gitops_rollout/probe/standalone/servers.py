@@ -12,7 +12,7 @@ from yarl import URL
 
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.errors import BadSettings, CredentialsRefused
-from gitops_rollout.net.tls import load_tls
+from gitops_rollout.probe.tls import load_tls
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.probe.targets import Target
 
@@ -115,7 +115,7 @@ def _describe_connection(target: Target, reply: Reply) -> str:
     if reply.ending is Ending.REFUSED:
         return f"nothing listens at {url}; check the port, or add --wait 10m if the server is still starting"
     if reply.ending is Ending.BROKEN:
-        spoken, other = ("HTTPS", "http://") if target.tls else ("plain HTTP", "https://")
+        spoken, other = ("TLS", "http://") if target.tls else ("plain HTTP", "https://")
         return f"{url} does not speak {spoken}; check the port, or try {other}"
     if not _resolves(target.address):
         return f"the host {target.address} is not known; check the URL"

@@ -3,14 +3,14 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.policy.probe import Api, Probe, _spellings
+from gitops_rollout.api.policy.probe import Api, Expectation, Probe, _spellings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.form import find_case
-from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, excerpt
+from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, excerpt
 from gitops_rollout.probe.standalone.servers import check_login
 from gitops_rollout.probe.targets import Target
 
@@ -31,7 +31,9 @@ class Watch:
     """Whether a model has generated text."""
     padding: int = 0
     """The length of the longest built-in prompt that was answered."""
-    _has_served: set[Target] = field(default_factory=set)
+    has_served: set[Target] = field(default_factory=set)
+    fault: str = ""
+    """Completes "stable …" with its first fault."""
     _stages: set[str] = field(default_factory=set)
 
     def send(self, stable_call: Call, candidate_call: Call) -> Pair:
@@ -77,12 +79,14 @@ class Watch:
         if call.body is None:
             return
         if reply.status == 200:
-            self._has_served.add(target)
+            self.has_served.add(target)
             self.generates |= call.api.generates
             if call.is_read and call.request and reply.ending is Ending.COMPLETE and not reply.defect:
                 self.padding = max(self.padding, call.request.padding)
-        elif target not in self._has_served and not (call.request and call.request.expect.status != 200):
+        elif target not in self.has_served and not (call.request and call.request.expect.status != 200):
             check_login(target, reply)
+            if target == self.client.stable:
+                self.fault = self.fault or describe_fault(reply, Expectation())
 
     def _announce(self, stage: str) -> None:
         if stage and stage not in self._stages:
