@@ -23,12 +23,12 @@ from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
 from gitops_rollout.kinds.revision.shared_cache import find_shared_caches
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe.tls import Tls, load_tls
 from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.load_conditions import choose_error_limit, find_load_obstacle
 from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
+from gitops_rollout.probe.tls import Tls, load_tls
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.external_checks import due_probes, undecided_result

@@ -10,11 +10,11 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.probe.tls import load_tls
 from gitops_rollout.pipeline.connections import _open_pod_proxy
 from gitops_rollout.probe import client
 from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.targets import Target
+from gitops_rollout.probe.tls import load_tls
 from gitops_rollout.rollout.state.facts import Answer
 from tests.e2e.cluster import PodTunnel
 from tests.servers.api_server import TOKEN, UNPRIVILEGED_TOKEN

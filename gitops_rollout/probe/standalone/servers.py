@@ -12,9 +12,9 @@ from yarl import URL
 
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.errors import BadSettings, CredentialsRefused
-from gitops_rollout.probe.tls import load_tls
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.probe.targets import Target
+from gitops_rollout.probe.tls import load_tls
 
 _API_PATH = re.compile(r"(/v1(/(models|chat/completions|completions|embeddings|rerank))?)?/*$")
 _HTML = re.compile(r"\s*<(!doctype|html|head|body|\?xml|h1|title)", re.IGNORECASE)
