@@ -47,18 +47,28 @@ def select_local_settings(
         reason = str(error).partition("\n")[0]
     else:
         if is_named or reads_arguments(pipeline):
-            return _with_local_programs(settings), pipeline
+            return _with_local_programs(settings, None if is_named else file.parent), pipeline
         reason = f"its pipeline reads only {', '.join(pipeline.source.paths)}. To use it, add --config"
     console.show_warning(f"{file} is not used, so the defaults apply: {reason}")
     return Settings((), limits=load_limits(config)), NO_PIPELINE
 
 
-def _with_local_programs(settings: Settings) -> Settings:
-    """Fall back to PATH for programs that exist only where the service runs."""
-    programs = {"kustomize": settings.kustomize, "helm": settings.helm}
-    missing = [name for name, program in programs.items() if program and not which(program)]
-    for name in missing:
-        console.show_warning(f"{name}: there is no program {programs[name]}, so the one on PATH is used")
+def _with_local_programs(settings: Settings, untrusted: Path | None) -> Settings:
+    """Fall back to PATH for programs that exist only where the service runs.
+
+    A pull request can change the settings, so no program in the folder `untrusted` is run.
+    """
+    missing = []
+    for name, program in (("kustomize", settings.kustomize), ("helm", settings.helm)):
+        path = which(program) if program else None
+        if program and not path:
+            reason = f"there is no program {program}"
+        elif path and untrusted and Path(path).resolve().is_relative_to(untrusted.resolve()):
+            reason = f"{program} is in the repository and runs only with --config"
+        else:
+            continue
+        console.show_warning(f"{name}: {reason}, so the one on PATH is used")
+        missing.append(name)
     return replace(
         settings,
         kustomize=None if "kustomize" in missing else settings.kustomize,

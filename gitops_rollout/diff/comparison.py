@@ -43,7 +43,8 @@ class Comparison:
         return (
             any(workload.impact.restarts for workload in self.workloads)
             or any(
-                self.after.publishes_passthrough and (change.action is Action.REMOVED or change.may_restart)
+                (self.after.publishes_passthrough or change.site)
+                and (change.action is Action.REMOVED or change.may_restart)
                 for change in self.objects
             )
             or bool(self.not_compared)

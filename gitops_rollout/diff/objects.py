@@ -18,6 +18,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.workloads import WorkloadComparison
 from gitops_rollout.kinds.config_map_diff import pair_changed_config_maps
+from gitops_rollout.kinds.deployment.manifest import revision_form, source_text
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS
 from gitops_rollout.kinds.revision.diff import merged_keys
@@ -33,6 +34,7 @@ from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.semantics.paths import join_change_path
 from gitops_rollout.source.config_maps import config_map_key
 from gitops_rollout.source.lint.manifests.unmanaged import is_unmanaged_workload
+from gitops_rollout.source.model_servers import find_server
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _MAX_FIELDS = 10
@@ -61,11 +63,16 @@ class ObjectChange:
     """It is a versioned ConfigMap, whose whole change is shown with the workloads that use it."""
     may_restart: bool = False
     """It runs pods but is of an unmanaged kind, so the edit may restart all of them at once."""
+    site: str = ""
+    """The sync object or folder that deploys it, if no pipeline does."""
+    values: tuple[Object, Object] | None = None
+    """With `site`: both versions, unless they may hold the values of a Secret."""
 
     @property
     def title(self) -> str:
         """Return a heading such as `Service/chat -n serving: REMOVED`."""
-        return f"{object_name(self.key)}: {self.action}" + (f" ({self.note})" if self.note else "")
+        site = f" ({self.site})" if self.site else ""
+        return f"{object_name(self.key)}{site}: {self.action}" + (f" ({self.note})" if self.note else "")
 
     def to_json(self) -> Object:
         """Return the entry of `objects` in `diff -o json`."""
@@ -81,6 +88,7 @@ class ObjectChange:
                 for field in self.fields
             ],
             "note": self.note,
+            **({"deployedBy": self.site} if self.site else {}),
         }
 
 
@@ -111,16 +119,32 @@ def compare_objects(before: Source, after: Source) -> list[ObjectChange]:
             fields = _changed_fields(key, before.passthrough[key].value, after.passthrough[key].value)
             changes += [ObjectChange(key, Action.CHANGED, fields)] if fields else []
     notes = _notes(before, after, changes)
-    return [_note_unmanaged(replace(change, note=notes.get(change.key, "")), after) for change in changes]
+    noted = (replace(change, note=notes.get(change.key, "")) for change in changes)
+    return [_note_unmanaged(change, before, after) for change in noted]
 
 
-def _note_unmanaged(change: ObjectChange, after: Source) -> ObjectChange:
-    """Mark an edit of a ModelBooster, or of another unmanaged kind that names a policy."""
-    if change.action is Action.CHANGED and is_unmanaged_workload(
-        after.passthrough[change.key].value, after.kinds
-    ):
+def _note_unmanaged(change: ObjectChange, before: Source, after: Source) -> ObjectChange:
+    """Mark an edit of a ModelBooster, or of another object whose pods restart without a gate."""
+    if change.action is not Action.CHANGED:
+        return change
+    old, new = (side.passthrough[change.key].value for side in (before, after))
+    is_deployment = (change.key.group, change.key.kind) == ("apps", "Deployment")
+    if _shapes_pods(change, old, new) or (not is_deployment and is_unmanaged_workload(new, after.kinds)):
         return replace(change, note="NOT GATED: all its pods may restart at once", may_restart=True)
     return change
+
+
+def _shapes_pods(change: ObjectChange, old: Object, new: Object) -> bool:
+    """Return whether an edit may replace the pods of a Deployment, or of a model server of any kind."""
+    key = change.key
+    if (key.group, key.kind) == ("apps", "Deployment"):
+        was, now = (at(side, "spec", "template", "metadata", "labels") for side in (old, new))
+        return was != now or revision_form(source_text(old)) != revision_form(source_text(new))
+    is_server = key.kind == "ModelBooster" or any(find_server(key, side) for side in (old, new))
+    return is_server and any(
+        field.path.startswith("spec") and not field.path.lower().endswith("replicas")
+        for field in change.fields
+    )
 
 
 def note_versioned(
@@ -182,7 +206,8 @@ def markdown_lines(changes: Sequence[ObjectChange], limit: int | None = None) ->
     lines = []
     for change in changes[:limit]:
         note = f" ({change.note})" if change.note else ""
-        lines.append(f"- {change.action.lower()}: {code_span(object_name(change.key), 400)}{note}")
+        site = f" ({code_span(change.site)})" if change.site else ""
+        lines.append(f"- {change.action.lower()}: {code_span(object_name(change.key), 400)}{site}{note}")
         lines += [f"  - {code_span(field_line(field), 400)}" for field in change.fields[:_MAX_FIELDS]]
         if len(change.fields) > _MAX_FIELDS:
             lines.append(f"  - and {len(change.fields) - _MAX_FIELDS} more fields")

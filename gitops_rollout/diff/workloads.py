@@ -287,6 +287,8 @@ class WorkloadComparison:
     impact: Impact
     old: Spec | None
     new: Spec | None
+    site: str = ""
+    """The sync object or folder that deploys it, if no policy governs it."""
 
     @property
     def has_nothing_to_report(self) -> bool:

@@ -84,7 +84,7 @@ class ReleaseProposer:
     def _propose(self, chart: str) -> list[_Release]:
         files, title = self.survey.files, chart or "."
         name = layout.dns_label(read_chart_name(files.tree, files.commit, chart))
-        values = self._find_values_files(chart) or {"": ""}
+        values = self._values.find(chart) or {"": ""}
         candidates = [_Release(name, chart, environment, file) for environment, file in values.items()]
         releases = [release for release in candidates if self._renders_new_workload(release)]
         if not releases:
@@ -95,7 +95,7 @@ class ReleaseProposer:
             self.left_out.append(LeftOut(title, "its chart has no ChartRelease"))
             return []
         self.notes.assumed.append(f"The release of chart {title} is called {name}.")
-        if unused := [file for file in self._loose_values_files if file not in values.values()]:
+        if unused := [file for file in self._values.loose_files if file not in values.values()]:
             self.notes.assumed.append(
                 f"Not values of {title}: {first_few(unused)}. To use one, add it to valuesFiles of a release."
             )
@@ -139,7 +139,18 @@ class ReleaseProposer:
     def _has_workload_template(self, chart: str) -> bool:
         return any(seems_workload(content) for _, content in self.survey.read_files(chart))
 
-    def _find_values_files(self, chart: str) -> dict[str, str]:
+    @cached_property
+    def _values(self) -> "_ValuesFinder":
+        return _ValuesFinder(self.survey)
+
+
+@dataclass
+class _ValuesFinder:
+    """Guesses the values files of charts that no sync object deploys."""
+
+    survey: Survey
+
+    def find(self, chart: str) -> dict[str, str]:
         """Map each environment to its values file. One outside the chart must set keys that the chart has."""
         files = self.survey.files
         known_keys = self._known_keys
@@ -161,7 +172,7 @@ class ReleaseProposer:
         limits = Limits.configured(files.limits)
         return {
             file: set(mapping(load_single_or_none(files.tree.read(files.commit, file) or b"", limits)))
-            for file in self._loose_values_files
+            for file in self.loose_files
         }
 
     @cached_property
@@ -178,7 +189,7 @@ class ReleaseProposer:
         return keys
 
     @cached_property
-    def _loose_values_files(self) -> list[str]:
+    def loose_files(self) -> list[str]:
         """The values files of some environment that are in no chart."""
         files = self.survey.files
         paths = [entry.path for entry in files.base.walk(files.commit)]

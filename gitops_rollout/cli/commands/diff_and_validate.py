@@ -1,6 +1,6 @@
 """The `diff` and `validate` commands, which read only local files and Git revisions.
 
-They use no cluster, forge or network, and need no settings file. To start fast in CI and in hooks, they must
+They use no cluster or forge, and need no settings file. To start fast in CI and in hooks, they must
 not import the code that runs a pass.
 """
 
@@ -14,11 +14,14 @@ from pathlib import Path
 from typing import Annotated, cast
 
 import typer
+from rich.markup import escape
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.text.controls import printable_json
+from gitops_rollout.api.text.controls import printable_json, single_line
+from gitops_rollout.api.text.markdown import code_span, escape_markdown
+from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli.exit_codes import ExitCode
@@ -48,7 +51,7 @@ from gitops_rollout.cli.selection import (
     with_options,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
-from gitops_rollout.diff.comparison import Comparison, compare_locations
+from gitops_rollout.diff.comparison import Comparison
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
 from gitops_rollout.diff.read_side import SideReader
@@ -143,6 +146,9 @@ class DiffOptions:
     crd: CrdPaths = None
     relax_rule: RelaxedRules = None
     dynamo_version: DynamoVersionOption = None
+    fetch_charts: Annotated[
+        bool, typer.Option("--fetch-charts", help="Fetch the remote charts of the releases that changed")
+    ] = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +181,8 @@ def diff(args: DiffOptions) -> None:
 
     Specs are compared by meaning, so a reformatted spec is no change. Other objects that are added, changed
     or removed are listed too. It needs no cluster or settings file. Without arguments, it compares HEAD
-    with the working tree, including untracked files.
+    with the working tree, including untracked files. Model servers without a policy are compared as Flux,
+    Argo CD or kubectl would apply them.
 
     Examples:
       gitops-rollout diff
@@ -188,10 +195,15 @@ def diff(args: DiffOptions) -> None:
     sides = [side for side in (args.old, args.new) if side is not None]
     if len(sides) == 1:
         raise BadSettings("B is missing: name both sides, or none to compare HEAD with the working tree")
+    # Imported lazily: `validate` does not need it.
+    from gitops_rollout.onboarding.repository_diff import compare_repositories  # noqa: PLC0415
+
     with ExitStack() as stack:
         reader, (old, new) = _open_all(stack, args, sides, args.path)
         with console.spinner("Comparing"):
-            result = compare_locations(reader, old, new, build_all=args.build_all)
+            result = compare_repositories(
+                reader, old, new, build_all=args.build_all, may_fetch=args.fetch_charts
+            )
         _PRINTERS[args.form](
             replace(result, warnings=(*result.warnings, *lint_relax_option(args.relax_rule)))
         )
@@ -334,19 +346,19 @@ def _json_patch(old: Object, new: Object) -> list[Object]:
 def _print_text(result: Comparison) -> None:
     listed, unchanged = _split_unchanged(result)
     for workload in listed:
-        console.out.print(
-            f"[bold]{workload_ref(workload.key)}[/]: {console.verdict_markup(workload.impact.verdict)}"
-        )
+        site = f" ({workload.site})" if workload.site else ""
+        name = escape(single_line(workload_ref(workload.key) + site))
+        console.out.print(f"[bold]{name}[/]: {console.verdict_markup(workload.impact.verdict)}", emoji=False)
         console.show_impact(workload.impact)
     for change in result.objects:
-        console.out.print(change.title, style="bold", markup=False)
+        console.out.print(single_line(change.title), style="bold", markup=False)
         for field in change.fields:
             console.out.print(f"  {field_line(field)}", markup=False, emoji=False)
     for unread in result.not_compared:
         console.out.print(
-            f"{unread.file}: CHANGED, BUT NOT COMPARED", style="bold", markup=False, emoji=False
+            f"{single_line(unread.file)}: CHANGED, BUT NOT COMPARED", style="bold", markup=False, emoji=False
         )
-        console.out.print(f"  {unread.message} [{unread.code}]", markup=False, emoji=False)
+        console.out.print(f"  {single_line(unread.message)} [{unread.code}]", markup=False, emoji=False)
     for line in unchanged:
         console.out.print(line, style="dim")
     if not (
@@ -376,6 +388,7 @@ def _print_json(result: Comparison) -> None:
 
     workloads: Json = [
         {**json_output.key_json(workload.key), **json_output.impact_json(workload.impact)}
+        | ({"deployedBy": workload.site} if workload.site else {})
         for workload in result.workloads
     ]
     objects: Json = [change.to_json() for change in result.objects]
@@ -385,7 +398,7 @@ def _print_json(result: Comparison) -> None:
             "errors": json_output.problems_json(result.errors),
             "objects": objects,
             "warnings": json_output.problems_json((*result.not_compared, *result.warnings)),
-            "notCompared": [unread.file for unread in result.not_compared],
+            "notCompared": [*dict.fromkeys(unread.file for unread in result.not_compared)],
             "unchangedBuilds": result.unchanged_builds,
         }
     )
@@ -393,24 +406,28 @@ def _print_json(result: Comparison) -> None:
 
 def _print_jsonpatch(result: Comparison) -> None:
     """Print a single patch, or a mapping of names to patches. Objects without one go to standard error."""
-    patches = {
-        str(workload.key): spec_json_patch(
-            result.before.specs[workload.key], result.after.specs[workload.key]
-        )
-        for workload in result.workloads
-        if workload.old and workload.new
-    }
+    patches = {}
+    for workload in result.workloads:
+        if workload.old and workload.new and workload.site:
+            patches[f"{workload.key} ({workload.site})"] = spec_json_patch(workload.old, workload.new)
+        elif workload.old and workload.new:
+            patches[str(workload.key)] = spec_json_patch(
+                result.before.specs[workload.key], result.after.specs[workload.key]
+            )
     # The builds that were left out have workloads, too.
     count = len(result.workloads) + result.unchanged_builds
     for change in result.objects:
         key = change.key
         # With exactly one workload the output is its bare patch, which leaves no room for another.
-        if change.action is Action.CHANGED and not holds_secrets(key) and count != 1:
+        has_patch = change.action is Action.CHANGED and not holds_secrets(key) and count != 1
+        if has_patch and change.values:
+            patches[f"{object_name(key)} ({change.site})"] = _json_patch(*change.values)
+        elif has_patch and not change.site:
             patches[object_name(key)] = _json_patch(
                 result.before.passthrough[key].value, result.after.passthrough[key].value
             )
         else:
-            console.err.print(change.title, markup=False)
+            console.err.print(single_line(change.title), markup=False)
     single = count <= 1 and len(patches) <= 1
     typer.echo(printable_json(next(iter(patches.values()), []) if single else patches, indent=2))
     console.show_problems(result.errors, (*result.not_compared, *result.warnings))
@@ -419,8 +436,15 @@ def _print_jsonpatch(result: Comparison) -> None:
 def _print_markdown(result: Comparison) -> None:
     listed, unchanged = _split_unchanged(result)
     for workload in listed:
-        title = f"### {workload_ref(workload.key)}: {workload.impact.verdict}"
-        lines = impact_lines(workload.impact)
+        impact = workload.impact
+        site = f" ({code_span(workload.site)})" if workload.site else ""
+        title = f"### {_as_text(workload_ref(workload.key))}{site}: {impact.verdict}"
+        # Messages quote the user's model names and paths.
+        warnings, notes = (
+            tuple(replace(problem, message=_as_text(problem.message)) for problem in problems)
+            for problems in (impact.warnings, impact.notes)
+        )
+        lines = impact_lines(replace(impact, warnings=warnings, notes=notes))
         typer.echo(f"{title}\n\n{join_lines(lines)}" if lines else f"{title}\n")
     if result.objects:
         typer.echo(f"### Other objects\n\n{join_lines(markdown_lines(result.objects))}")
@@ -435,6 +459,10 @@ def _print_markdown(result: Comparison) -> None:
     for line in unchanged:
         typer.echo(f"{line}\n")
     console.show_problems(result.errors, ())
+
+
+def _as_text(message: str) -> str:
+    return escape_markdown(single_line(mask_text(message)).strip())
 
 
 _PRINTERS: Mapping[DiffFormat, Callable[[Comparison], None]] = {

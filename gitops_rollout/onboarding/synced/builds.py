@@ -16,7 +16,9 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
+from gitops_rollout.source.helm.objects import _flatten
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.folders import Kustomizations, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, read_kustomization
@@ -50,9 +52,9 @@ def relative_paths(paths: Iterable[str], folder: str) -> list[Json]:
 class Builder:
     """The manifests and kustomizations of a repository."""
 
-    def __init__(self, files: SourceFiles, pipeline: Pipeline) -> None:
+    def __init__(self, files: SourceFiles, pipeline: Pipeline, parser: CachedParser | None = None) -> None:
         self.files = files
-        self._parser = files.reader(pipeline).parser
+        self._parser = parser or files.reader(pipeline).parser
         found = read_manifest_like(files.base, files.commit, "", self._parser.limits.file_bytes)
         self.contents = {entry.path: content for entry, content in found if is_manifest(entry)}
         self.charts = {
@@ -113,7 +115,8 @@ class Builder:
             yield part, value
 
     def read_file(self, path: str) -> list[Built]:
-        return [Built(path, value) for _, value in self.split(path) if text(at(value, "metadata", "name"))]
+        values = (mapping(value) for _, document in self.split(path) for value in _flatten(document))
+        return [Built(path, value) for value in values if text(at(value, "metadata", "name"))]
 
     def search(self, pattern: str, word: str = "") -> Iterator[Built]:
         """Yield the objects of the files that match a pattern and have a word, as they are written."""

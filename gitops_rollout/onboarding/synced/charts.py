@@ -1,7 +1,7 @@
 """Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
 
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
@@ -22,7 +22,7 @@ from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.helm.archives import Chart
 from gitops_rollout.source.helm.capabilities import _list_mentioned_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files
-from gitops_rollout.source.helm.release import NotRendered, resolve_path
+from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
 from gitops_rollout.source.helm.runner import ChartInput
 from gitops_rollout.source.model_servers import list_servers, mentions_engine
 
@@ -31,6 +31,9 @@ _COMMON_APIS = {
     "monitoring.coreos.com/v1": ("ServiceMonitor", "PodMonitor", "PrometheusRule"),
 }
 """Charts often test for these. Any other API that matters gets the warning HELM_API_MISSING."""
+_COMMON_API_VERSIONS = [
+    name for api, kinds in _COMMON_APIS.items() for name in (api, *(f"{api}/{kind}" for kind in kinds))
+]
 
 
 class NotReleased(Exception):
@@ -174,21 +177,25 @@ class ReleaseWriter:
         return {name: value for name, value in fields.items() if value}
 
     def _list_missing(self, survey: Survey) -> list[ChartRepository]:
-        allowed = tuple(f"{entry.url}/" for entry in survey.pipeline.chart_repositories)
         charts = (chart for located in survey.locate_releases().located for chart in located.remote_charts)
-        urls = {chart.repository: chart.url for chart in charts if not f"{chart.url}/".startswith(allowed)}
-        sources = (built.value for built in self.builder.search("insecure: true"))
-        insecure = tuple(
-            text(at(value, "spec", "url")).rstrip("/") + "/"
-            for value in sources
-            if at(value, "spec", "insecure")
+        return _list_missing_repositories(self.builder, survey.pipeline.chart_repositories, charts)
+
+
+def _list_missing_repositories(
+    builder: Builder, known: Iterable[ChartRepository], charts: Iterable[RemoteChart]
+) -> list[ChartRepository]:
+    allowed = tuple(f"{entry.url}/" for entry in known)
+    urls = {chart.repository: chart.url for chart in charts if not f"{chart.url}/".startswith(allowed)}
+    sources = (built.value for built in builder.search("insecure: true"))
+    insecure = tuple(
+        text(at(value, "spec", "url")).rstrip("/") + "/" for value in sources if at(value, "spec", "insecure")
+    )
+    return [
+        ChartRepository(
+            url=repository, plain_http=url.startswith("oci://") and f"{url}/".startswith(insecure)
         )
-        return [
-            ChartRepository(
-                url=repository, plain_http=url.startswith("oci://") and f"{url}/".startswith(insecure)
-            )
-            for repository, url in urls.items()
-        ]
+        for repository, url in urls.items()
+    ]
 
 
 def _refusal(problem: Problem) -> NotReleased:

@@ -5,7 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
@@ -171,6 +171,19 @@ class SyncGraph:
         originals = [built.value.get("data") for built in self.builder.read_file(best[0].file)]
         return best[0] if best[0].value.get("data") in originals else None
 
+    def read_variables(self, target: Target) -> Variables:
+        """Return the variables of a target's `postBuild`, as far as Git states them."""
+        values: Object = {}
+        is_complete = True
+        for reference in sequence(at(target.source, "postBuild", "substituteFrom")):
+            found = self.find_manifest(target, reference) if at(reference, "kind") == "ConfigMap" else None
+            if found and "sops" not in found.value:
+                values |= mapping(found.value.get("data"))
+            else:
+                is_complete = False
+        values |= mapping(at(target.source, "postBuild", "substitute"))
+        return Variables({name: text(value) or None for name, value in values.items()}, is_complete)
+
     def _is_root(self, declared: Built) -> bool:
         """An object in another one's folder is no root, even if no kustomization lists it."""
         file = declared.file
@@ -232,17 +245,12 @@ class SyncGraph:
             self.unbuilt[parent] = error.problem.message
         if parent.is_assumed:
             children = list(filter(self._is_root, children))
-        variables: Object = {}
-        for reference in sequence(at(parent.source, "postBuild", "substituteFrom")):
-            if at(reference, "kind") == "ConfigMap" and (found := self.find_manifest(parent, reference)):
-                variables |= {} if "sops" in found.value else mapping(found.value.get("data"))
-        variables |= mapping(at(parent.source, "postBuild", "substitute"))
-        known = Variables({name: text(value) or None for name, value in variables.items()}, is_complete=False)
+        known = replace(self.read_variables(parent), is_complete=False)
         return [
             Built(
                 file,
                 with_at(
-                    map_strings(value, lambda string: known.substitute(string)[0]) if variables else value,
+                    map_strings(value, lambda string: known.substitute(string)[0]) if known.values else value,
                     ("metadata", "namespace"),
                     key_of(value, parent.namespace or key_of(parent.syncer).namespace).namespace,
                 ),

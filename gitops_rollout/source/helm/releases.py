@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, reduce
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
@@ -311,6 +311,21 @@ class Releases:
                 SourceItem(ItemCategory.NOTHING, located.document, file=located.file, warnings=notes)
             )
         return ParsedFile(tuple(items)), contents
+
+    def _render_unchecked(self, located: LocatedRelease, api_versions: Sequence[str]) -> list[Json]:
+        """Render a release once, as its own tool would, without the checks for publishing it."""
+        if self._helm is None:
+            raise NotRendered("HELM_MISSING", _NO_HELM_MESSAGE, is_transient=True)
+        spec = located.release.spec
+        spec = spec.model_copy(update={"api_versions": [*spec.api_versions, *api_versions]})
+        release = replace(located.release, spec=spec)
+        texts = [(name, self._read_text(path)) for name, path in release.file_values]
+        chart = self.read_chart(release)
+        finish = partial(post_render, self._parser, release.tool)
+        rendering = Rendering(
+            self._helm, release, self._parser.limits, self._parser.options.kind_names, finish
+        )
+        return rendering._render_unchecked(ChartInput(chart, self._read_values(release, chart), texts))
 
     def _read_values(self, release: Release, chart: Chart) -> list[bytes]:
         """Return the values files, and then the inline values. Raises NotRendered."""

@@ -57,12 +57,7 @@ class Rendering:
         chart, warnings = _without_remote_schemas(given.chart)
         given = replace(given, chart=chart)
         check_aliases(self.helm, self.release, chart)
-        try:
-            everything = parse_output(self.helm.template(self.release, given), self.limits)
-        except HelmError as error:
-            raise NotRendered(
-                "HELM_FAILED", f"helm failed: {_mask_error(str(error), given, self.limits)}"
-            ) from None
+        everything = self._run_helm(given)
         warnings += self._check_hooks([found for found in everything if found.hooks])
         objects: Sequence[RenderedObject] = [found for found in everything if not found.hooks]
         for variant in probes.vary(given):
@@ -88,6 +83,22 @@ class Rendering:
             warnings.append(Problem(code="HELM_EMPTY", message=message))
         warnings += self._find_unused_fields(chart, objects)
         return [complete(found, self.release, self.workload_kinds) for found in objects], warnings
+
+    def _render_unchecked(self, given: ChartInput) -> list[Json]:
+        """Return the objects without the hooks, even if they differ each time. Raises NotRendered."""
+        everything = self._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
+        objects = self.post_render([found for found in everything if not found.hooks])
+        if variables := self.release.tool.variables:
+            objects = [restore_variables(found, variables) for found in objects]
+        return [complete(found, self.release, self.workload_kinds).value for found in objects]
+
+    def _run_helm(self, given: ChartInput) -> list[RenderedObject]:
+        try:
+            return parse_output(self.helm.template(self.release, given), self.limits)
+        except HelmError as error:
+            raise NotRendered(
+                "HELM_FAILED", f"helm failed: {_mask_error(str(error), given, self.limits)}"
+            ) from None
 
     def _find_unused_fields(self, chart: Chart, objects: Sequence[RenderedObject]) -> Iterator[Problem]:
         """Warn about the fields of the ChartRelease that apply to nothing."""

@@ -1,0 +1,296 @@
+"""Build and render all that one version of a repository deploys, for `diff`. Nothing is validated."""
+
+import json
+import posixpath
+import re
+from collections.abc import Iterable, Iterator, Sequence, Set
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+from itertools import count
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.diff.locations import Location
+from gitops_rollout.diff.read_side import SideReader
+from gitops_rollout.diff.servers import Site
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.load import Document, iter_strings, load
+from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.errors import BadSettings
+from gitops_rollout.onboarding.proposal.layout import dns_label, environment_of
+from gitops_rollout.onboarding.releases import _ValuesFinder
+from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.onboarding.synced import charts
+from gitops_rollout.onboarding.synced.builds import Builder, Built
+from gitops_rollout.onboarding.synced.targets import (
+    SyncGraph,
+    Target,
+    _is_remote_chart,
+    _is_syncer,
+    assume_target,
+)
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
+from gitops_rollout.source.file_discovery import parent_folder
+from gitops_rollout.source.helm.chart_files import read_chart_name
+from gitops_rollout.source.helm.release import NotRendered, resolve_path
+from gitops_rollout.source.helm.releases import Releases
+from gitops_rollout.source.helm.remote_charts import ChartAccess
+from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
+from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
+from gitops_rollout.source.kustomize.post_build import substitute_document
+from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.sync_folders import SyncFolders
+from gitops_rollout.source.sync_overlays import list_sources, title_of
+
+
+@dataclass(frozen=True, slots=True)
+class Release:
+    """A HelmRelease or an Application's chart, before it is rendered."""
+
+    site: Site
+    documents: Sequence[Built]
+    """The release, and the objects beside it that it refers to."""
+    inputs: frozenset[str]
+    """The charts and values files that it reads."""
+    fingerprint: str
+    """Equal fingerprints give equal objects in the same place."""
+
+
+class Inventory:
+    """The targets of one side of a comparison, with or without a sync object."""
+
+    def __init__(self, reader: SideReader, location: Location, url: str) -> None:
+        self.files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)
+        self._reader = reader.source_reader(location)
+        self._pipeline = reader.pipeline
+        self.builder = Builder(self.files, reader.pipeline, self._reader.parser)
+        self._folders = SyncFolders(location.tree, location.commit, url)
+        self.graph = SyncGraph(self.builder, self._folders)
+
+    def assume_targets(self, synced: Set[str], reached: Set[str]) -> Iterator[Target]:
+        """Yield the folders and charts that are not `reached` from one of the `synced` folders."""
+        builder = self.builder
+        survey = Survey(self.files, self._pipeline, [path for path in self._reader.paths if path])
+        folders, chart_folders = [], []
+        with suppress(BadSettings):  # this side has no files there
+            folders, chart_folders = survey.root_folders, survey.charts
+        for folder in folders:
+            if folder not in builder.kustomizations:
+                yield self._assume_application(folder, {"path": folder, "directory": {}})
+            elif folder not in reached and (target := assume_target(builder, folder)).inputs.isdisjoint(
+                synced
+            ):
+                yield target
+        finder = _ValuesFinder(survey)
+        released = b"".join(raw for raw in builder.contents.values() if b"HelmRelease" in raw)
+        for chart in chart_folders:
+            is_released = re.search(rb"chart: .?\.?/?%b/?\W*$" % re.escape(chart.encode()), released, re.M)
+            if chart not in reached and not is_released and charts.chart_serves_model(builder, chart):
+                for file in finder.find(chart).values() or [""]:
+                    helm: Object = {"valueFiles": [f"/{file}"] if file else []}
+                    yield self._assume_application(file or chart, {"path": chart, "helm": helm})
+
+    def _assume_application(self, place: str, source: Object) -> Target:
+        folder = text(source["path"])
+        name = dns_label(read_chart_name(self.files.base, self.files.commit, folder) or folder)
+        syncer: Object = {"kind": "Application", "metadata": {"name": name}, "spec": {"source": source}}
+        return Target(self.builder, syncer, place, source, folder)
+
+    def list_revisions(self, syncer: Object) -> set[str]:
+        """Return the repositories and revisions from which a sync object takes its files."""
+        if reference := at(syncer, "spec", "sourceRef"):
+            wanted = (text(at(reference, "kind")), text(at(reference, "name")))
+            sources = (
+                value for value in self._folders.objects if (value["kind"], key_of(value).name) == wanted
+            )
+            stated = {emit([at(value, "spec", "url"), at(value, "spec", "ref")]) for value in sources}
+            return stated or {*wanted}
+        return {
+            f"{source.get('repoURL')} {source.get('targetRevision') or 'HEAD'}"
+            for source in list_sources(syncer)
+            if not _is_remote_chart(source)
+        }
+
+    @cached_property
+    def unfollowed(self) -> dict[tuple[str, str], Json]:
+        """What each sync object states whose folder is not read, by its file and title."""
+        stated: dict[tuple[str, str], Json] = {}
+        for file, value in self._folders.declared:
+            if value["kind"] == "ApplicationSet":
+                if file in self.graph.gaps or all(target.file != file for target in self.graph.written):
+                    stated[file, title_of(value)] = value.get("spec")
+            elif _is_syncer(value):
+                read = [target.source for target in self.graph.written if target.syncer is value]
+                others: list[Json] = [
+                    source
+                    for source in list_sources(value)
+                    if "path" in source and (source not in read or "plugin" in source)
+                ]
+                if others:
+                    stated[file, title_of(value)] = [*others, *sorted(self.list_revisions(value))]
+        return stated
+
+    def build(self, target: Target, changed: Set[str]) -> list[Built]:
+        """Return the objects that a folder's target applies. Raises NotBuilt."""
+        limits = self._reader.parser.limits
+        for path in (changed & set(target.entries)) - self.builder.kustomizations.keys():
+            try:  # the builder skips a broken document, which would read as a deletion
+                load(self.builder.contents[path], limits)
+            except Unreadable as error:
+                raise NotBuilt(error.problem.code, f"{path}: {error.problem.message}") from None
+        objects = target.objects
+        if not target.source.get("postBuild"):
+            return objects
+        variables = self.graph.read_variables(target)
+        return [
+            Built(
+                file, mapping(substitute_document(Document(0, 0, value, b""), file, variables, limits).value)
+            )
+            for file, value in objects
+        ]
+
+    def place(self, identity: tuple[str, ...], target: Target, objects: Iterable[Built]) -> Site:
+        namespace = target.namespace or self._pipeline.default_namespace
+        return Site(
+            identity,
+            title_site(target),
+            _index((value for _, value in objects), namespace),
+            environment_of(target.folder) or environment_of(posixpath.splitext(target.lineage[-1].file)[0]),
+            _cluster_of(target),
+            is_assumed=target.is_assumed and bool(self.graph.written or self.graph.gaps),
+        )
+
+    def list_releases(self, site: Site, target: Target, objects: Sequence[Built]) -> Iterator[Release]:
+        namespace = target.namespace or self._pipeline.default_namespace
+        if target.is_chart:
+            references = [
+                {name: source.get(name) for name in ("ref", "repoURL", "targetRevision")}
+                for source in list_sources(target.syncer)
+                if source.get("ref")
+            ]
+            spec: Object = {"sources": [target.source, *references], "destination": {"namespace": namespace}}
+            metadata: Object = {"name": key_of(target.syncer).name, "namespace": namespace}
+            value: Object = {
+                "apiVersion": "argoproj.io/v1alpha1",
+                "kind": "Application",
+                "metadata": metadata,
+            }
+            yield self._describe_release(site, [Built(target.file, value | {"spec": spec})], target.folder)
+        placed = [Built(file, _with_namespace(value, namespace)) for file, value in objects]
+        for origin in (built for built in placed if built.value.get("kind") == "HelmRelease"):
+            key = key_of(origin.value)
+            names = [at(entry, "name") for entry in sequence(at(origin.value, "spec", "valuesFrom"))]
+            documents = [origin, *(built for built in placed if _is_config(built, key.namespace, names))]
+            if source := charts.find_chart_source(self.graph, target, origin.value):
+                wanted = at(origin.value, "spec", "chartRef") or at(
+                    origin.value, "spec", "chart", "spec", "sourceRef"
+                )
+                own = text(at(wanted, "namespace")) or key.namespace
+                documents.append(Built(source.file, with_at(source.value, ("metadata", "namespace"), own)))
+            title = f"HelmRelease/{key.name} of {site.title}"
+            inner = replace(site, identity=(*site.identity, key.namespace, key.name), title=title)
+            yield self._describe_release(inner, documents, charts.find_local_chart(origin.value))
+
+    def _describe_release(self, site: Site, documents: Sequence[Built], chart: str) -> Release:
+        # A release that cannot be located still depends on the files that it names.
+        paths = {chart} - {""}
+        for string in iter_strings(documents[0].value):
+            if string.endswith((".yaml", ".yml", ".json")):
+                written = re.sub(r"^\$[^/]*", "", string)
+                paths.update(filter(None, (resolve_path(folder, written) for folder in (chart, ""))))
+        located = self._locate(documents, ChartAccess()).located
+        paths |= {path for release in located for path in release.inputs} - {file for file, _ in documents}
+        stated = [
+            [key_of(value).name, value.get("spec"), value.get("data"), value.get("stringData")]
+            for _, value in documents
+        ]
+        contents = [self.files.base.tree(self.files.commit, path) for path in sorted(paths)]
+        place = [key_of(documents[0].value).namespace, site.environment, site.destination]
+        fingerprint = json.dumps([place, stated, contents], sort_keys=True)
+        return Release(site, documents, frozenset(paths), fingerprint)
+
+    def render(self, release: Release, *, may_fetch: bool) -> Site:
+        """Raises NotRendered."""
+        releases = self._locate(release.documents, ChartAccess())
+        for refusal in releases._refusals:
+            raise NotRendered(refusal.code, refusal.message)
+        (located,) = releases.located
+        if located.remote_charts:
+            if not may_fetch:
+                chart = located.remote_charts[0]
+                raise NotRendered("HELM_REMOTE", f"the chart {chart} is fetched only with --fetch-charts")
+            allowed = self._pipeline.chart_repositories
+            missing = charts._list_missing_repositories(self.builder, allowed, located.remote_charts)
+            releases = self._locate(release.documents, ChartAccess(None, (*allowed, *missing)))
+        values = releases._render_unchecked(located, charts._COMMON_API_VERSIONS)
+        return replace(release.site, objects=_index(values, located.release.namespace))
+
+    def _locate(self, documents: Sequence[Built], access: ChartAccess) -> Releases:
+        """Declare the first document as `init` does, with a ChartRelease that names it."""
+        items = []
+        for index, (file, value) in enumerate(documents):
+            key = key_of(value)
+            items.append(
+                SourceItem(
+                    ItemCategory.OTHER, 0, key.group, key.kind, key.namespace, key.name, file, str(index)
+                )
+            )
+        origin: Object = {"kind": items[0].kind, "name": items[0].name}
+        if items[0].kind == "HelmRelease":
+            origin["skipVerify"] = True
+        declaration: Object = {
+            "apiVersion": API_VERSION,
+            "kind": "ChartRelease",
+            "metadata": {"name": items[0].name},
+            "spec": {"from": origin, "crds": "Skip"},
+        }
+        items.append(replace(items[0], category=ItemCategory.RELEASE, kind="ChartRelease", value=declaration))
+        # The comparison judges revisions itself, so any branch is accepted.
+        source = replace(self._pipeline.source, url="")
+        parser = replace(self._reader.parser, chart_access=replace(access, source=source))
+        releases = Releases(parser, self._reader.helm, self.files.commit)
+        releases.add_declared(
+            [ParsedFile(tuple(items))], lambda item: emit(documents[int(item.content_digest)].value).encode()
+        )
+        return releases
+
+
+def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
+    """Key targets so that each one has the same key on the other side."""
+    named: dict[tuple[str, ...], Target] = {}
+    for target in targets:
+        root = parent_folder(target.lineage[-1].file)
+        name = (title_site(target),) if target.is_assumed else (target.title, root, _cluster_of(target))
+        keys = ((*name, str(number)) for number in count())
+        named[next(key for key in keys if key not in named)] = target
+    return named
+
+
+def title_site(target: Target) -> str:
+    if target.is_assumed:
+        return (target.file if target.is_chart else target.folder) or "."
+    return f"{target.title} in {target.file}"
+
+
+def _cluster_of(target: Target) -> str:
+    destination = at(target.syncer, "spec", "destination")
+    name = text(at(destination, "name") or at(destination, "server"))
+    return "in-cluster" if name.startswith("https://kubernetes.default") else name
+
+
+def _is_config(built: Built, namespace: str, names: Sequence[Json]) -> bool:
+    key = key_of(built.value)
+    return key.kind in ("ConfigMap", "Secret") and key.namespace == namespace and key.name in names
+
+
+def _with_namespace(value: Object, namespace: str) -> Object:
+    key = key_of(value, namespace)
+    is_global = (key.group, key.kind) in CLUSTER_SCOPED
+    return value if is_global else with_at(value, ("metadata", "namespace"), key.namespace)
+
+
+def _index(values: Iterable[Json], namespace: str) -> dict[ObjectKey, Object]:
+    placed = (_with_namespace(mapping(value), namespace) for value in values if at(value, "apiVersion"))
+    return {key_of(value): value for value in placed}
