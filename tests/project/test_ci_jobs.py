@@ -1,14 +1,18 @@
 """The CI examples are valid, and their commands work against local repositories."""
 
+import json
 import os
 import subprocess
 import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
 
 import pytest
 import yaml
 
 from gitops_rollout.api.settings.schema import read_settings
 from tests import gitrepo
+from tests.cli.commands.test_diff_without_policy import server
 from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
@@ -33,9 +37,11 @@ def script(forge, job):
         file = load("gitlab/gitlab-ci.yml")
         name = {"rollout": "rollout", "diff": "rollout-diff"}[job]
         return "\n".join(["set -eo pipefail", *file["default"]["before_script"], *file[name]["script"]])
-    (steps,) = (definition["steps"] for definition in load(f"github/{job}.yml")["jobs"].values())
-    options = {None: "-e", "bash": "-eo pipefail"}
-    return "\n".join(f"set {options[step.get('shell')]}\n{step['run']}" for step in steps if "run" in step)
+    workflow = load(f"github/{job}.yml")
+    options = "-eo pipefail" if "defaults" in workflow else "-e"
+    (steps,) = (definition["steps"] for definition in workflow["jobs"].values())
+    commands = [step["run"] for step in steps if "run" in step and "if" not in step]
+    return "\n".join([f"set {options}", *commands])
 
 
 def run_job(world, forge, job, branch="main"):
@@ -58,9 +64,12 @@ def run_job(world, forge, job, branch="main"):
         "CI_MERGE_REQUEST_DIFF_BASE_SHA": gitrepo.head(world.source),
     }
     command = ["bash", "-c", script(forge, job)]
-    return subprocess.run(
+    result = subprocess.run(
         command, cwd=runner / "specs", env=variables, capture_output=True, text=True, check=False
     )
+    if (runner / "summary").exists():
+        result.stdout += (runner / "summary").read_text()
+    return result
 
 
 @pytest.fixture
@@ -119,3 +128,65 @@ def test_the_check_shows_a_restart_and_fails_for_a_refused_spec(world, forge):
     assert [result.returncode for result in results] == [0, 3], results
     assert "engine:1 → engine:2" in results[0].stdout
     assert "spec.bad" in results[1].stdout + results[1].stderr
+
+
+@pytest.fixture
+def comments():
+    """GitHub's comments on pull request 7, and the API's address. Others' comments fill the first page."""
+    stored = [{"id": n, "user": {"login": "eve"}, "body": "<!-- gitops-rollout diff -->"} for n in range(100)]
+
+    class Handler(BaseHTTPRequestHandler):
+        def answer(self):
+            path, _, page = self.path.removeprefix("/repos/team/fleet/issues/").partition(
+                "?per_page=100&page="
+            )
+            sent = json.loads(self.rfile.read(int(self.headers.get("Content-Length", "0"))) or "{}")
+            assert self.headers["Authorization"] == "Bearer token"
+            assert len(sent.get("body", "")) <= 65_536
+            if (self.command, path) == ("POST", "7/comments"):
+                stored.append({"id": len(stored), "user": {"login": "github-actions[bot]"}, **sent})
+            elif self.command == "PATCH":
+                stored[int(path.removeprefix("comments/"))].update(sent)
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(json.dumps(stored[(int(page) - 1) * 100 :][:100] if page else {}).encode())
+
+        do_GET = do_POST = do_PATCH = answer  # noqa: N815
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as api:
+        Thread(target=api.serve_forever, daemon=True).start()
+        yield stored, f"http://127.0.0.1:{api.server_port}"
+        api.shutdown()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("forge", ["github"])
+def test_the_workflow_keeps_one_comment_without_settings(world, forge, comments):
+    stored, url = comments
+    step = load("github/diff.yml")["jobs"]["diff"]["steps"][-1]
+    variables = {
+        "PATH": os.environ["PATH"],
+        "TOKEN": "token",
+        "NUMBER": "7",
+        "GITHUB_API_URL": url,
+        "GITHUB_REPOSITORY": "team/fleet",
+    }
+
+    def comment(folder):
+        command = ["bash", "-eo", "pipefail", "-c", step["run"]]
+        subprocess.run(command, env={**variables, "RUNNER_TEMP": str(folder)}, check=True)
+        (own,) = stored[100:]
+        return own["body"]
+
+    world.commit({"gitops-rollout.yaml": None, "specs/chat.yaml": None, "llm/chat.yaml": server()})
+    bodies = []
+    for index, spec in enumerate((server("v2"), server() + "# no change\n")):
+        gitrepo.point(world.source, "edit", gitrepo.head(world.source))
+        gitrepo.commit_files(world.source, "edit", {"llm/chat.yaml": spec})
+        assert run_job(world, forge, "diff", "edit").returncode == 0
+        bodies.append(comment(world.folder / f"runner-{index}"))
+    assert "RESTART, 4 pods, 8 GPUs" in bodies[0]
+    assert ("No pod restarts" in bodies[1], "RESTART" in bodies[1]) == (True, False)
+    assert "The comparison failed" in comment(world.folder)
+    (world.folder / "report.md").write_text("- `a → b`\n" * 9000)
+    assert "- `a → b`\n\n**The rest is in the job summary.**" in comment(world.folder)

@@ -1,15 +1,26 @@
-# Show what a pull request would restart, and fail if a spec would be refused. It needs no secret.
+# Keep one comment on each pull request, with the pods and GPUs that it restarts and what clients will notice.
+# Copy it to .github/workflows/. It needs no settings file, policy or secret.
 name: rollout-diff
 
+# Not pull_request_target. A fork's pull request gets a read-only token, and so only the job summary.
 on:
   pull_request:
 
 permissions:
   contents: read
+  pull-requests: write
+
+concurrency:
+  group: rollout-diff-${{ github.event.pull_request.number }}
+  cancel-in-progress: true
+
+defaults:
+  run:
+    shell: bash
 
 jobs:
   diff:
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-24.04 # it has helm, kustomize, curl and jq
     timeout-minutes: 10
     steps:
       # HEAD is the merge of the pull request, and its first parent is the base branch.
@@ -21,15 +32,60 @@ jobs:
         with:
           python-version: "3.11"
       - name: Install gitops-rollout
-        env:
+        env: # A fork's pull request gets no variables. If you have forks, write both values here.
           TOOL_URL: ${{ vars.ROLLOUT_TOOL_URL }}
           TOOL_COMMIT: ${{ vars.ROLLOUT_TOOL_COMMIT }}
         run: |
           git clone --quiet "$TOOL_URL" "$RUNNER_TEMP/tool"
           git -C "$RUNNER_TEMP/tool" checkout --quiet "$TOOL_COMMIT"
           pip install --quiet --constraint "$RUNNER_TEMP/tool/.ci/constraints.txt" "${RUNNER_TEMP}/tool[image]"
-      - name: Compare the specs
-        shell: bash
+      # Add --fetch-charts to render remote charts, or --pipeline NAME if your settings have several.
+      - name: Compare
         run: |
-          gitops-rollout diff HEAD~1 HEAD --path specs --config gitops-rollout.yaml -o markdown |
-            tee -a "$GITHUB_STEP_SUMMARY"
+          base=$(git rev-parse HEAD~1) merge=$(git rev-parse HEAD) status=0
+          git checkout --quiet "$base" # so that the pull request cannot change the settings
+          gitops-rollout diff "$base" "$merge" --exit-code -o markdown >"$RUNNER_TEMP/diff.md" || status=$?
+          case $status in
+            0) title="No pod restarts" ;;
+            4) title="Something restarts, is removed, or could not be compared" ;;
+            *) title="The comparison failed" ;;
+          esac
+          { printf '## %s\n\n' "$title"; cat "$RUNNER_TEMP/diff.md"; } >"$RUNNER_TEMP/report.md"
+          head -c 1000000 "$RUNNER_TEMP/report.md" >>"$GITHUB_STEP_SUMMARY"
+          [ "$status" = 4 ] || exit "$status"
+      - name: Comment
+        if: ${{ !cancelled() && github.event.pull_request.head.repo.full_name == github.repository }}
+        env:
+          TOKEN: ${{ github.token }}
+          NUMBER: ${{ github.event.pull_request.number }}
+        run: |
+          cd "$RUNNER_TEMP"
+          marker='<!-- gitops-rollout diff -->'
+          api() {
+            curl --silent --show-error --fail --max-time 60 --header "Authorization: Bearer $TOKEN" \
+              "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/issues/$1" "${@:2}"
+          }
+          [ -f report.md ] || echo '## The comparison failed' >report.md
+          {
+            echo "$marker"
+            if [ "$(wc -c <report.md)" -le 60000 ]; then # a comment holds 65,536 characters
+              cat report.md
+            else
+              head -c 60000 report.md | sed '$d'
+              printf '\n**The rest is in the job summary.**\n'
+            fi
+            printf '\n[Job summary](%s)\n' "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/actions/runs/$GITHUB_RUN_ID"
+          } | jq --raw-input --slurp '{body: .}' >comment.json
+          id='' page=0
+          while [ -z "$id" ]; do
+            page=$((page + 1))
+            api "$NUMBER/comments?per_page=100&page=$page" >page.json
+            id=$(jq --arg marker "$marker" 'first(.[] | select(.user.login == "github-actions[bot]")
+              | select(.body | startswith($marker)) | .id)' page.json)
+            [ "$(jq length page.json)" = 100 ] || break
+          done
+          if [ -n "$id" ]; then
+            api "comments/$id" --request PATCH --json @comment.json >/dev/null
+          else
+            api "$NUMBER/comments" --json @comment.json >/dev/null
+          fi

@@ -17,7 +17,8 @@ rollout:
   script:
     - gitops-rollout once
 
-# Show what a merge request would restart, and fail if a spec would be refused. It needs no secret.
+# Show what a merge request would restart, and fail if a spec would be refused. It needs no secret
+# or settings file. For charts and kustomizations, use an image that also has helm and kustomize.
 rollout-diff:
   rules:
     - if: $CI_PIPELINE_SOURCE == "merge_request_event"
@@ -25,4 +26,7 @@ rollout-diff:
     GIT_DEPTH: "0"
   timeout: 10m
   script:
-    - gitops-rollout diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA" HEAD --path specs --config gitops-rollout.yaml
+    - head=$(git rev-parse HEAD)
+    # So that the merge request cannot change the settings.
+    - git checkout --quiet "$CI_MERGE_REQUEST_DIFF_BASE_SHA"
+    - gitops-rollout diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA" "$head"
