@@ -241,8 +241,10 @@ def _list_notes(verdict: Verdict, spec: Spec, placed: _Placed, old: _Placed | No
 def _describe_update(spec: Spec) -> str:
     """Describe how the Deployment controller replaces the pods."""
     replicas = read_count(spec.controls.get("replicas"), 1)
-    if spec.controls.get("paused") or not replicas:
-        return "It is paused or has no replicas in Git, so pods change once it is resumed or scaled up."
+    if spec.controls.get("paused"):
+        return "It is paused, so its pods are replaced once it is resumed."
+    if not replicas:
+        return "Git states no replicas. Pods that an autoscaler or a person has started are replaced."
     outage = "requests fail until a new pod has loaded the model"
     if at(spec.controls, "strategy", "type") == "Recreate":
         return f"Recreate: all pods stop first, so {outage}."

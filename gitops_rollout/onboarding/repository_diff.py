@@ -19,6 +19,7 @@ from gitops_rollout.diff.locations import Location, display_name
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.servers import DEPLOYING_KINDS, Site, SiteChanges, compare_sites, hide_chart_values
 from gitops_rollout.diff.workloads import WorkloadComparison
+from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.onboarding.proposal.layout import contains, sample_rank
 from gitops_rollout.onboarding.repository import locate_checkout
@@ -28,20 +29,20 @@ from gitops_rollout.onboarding.synced.targets import Target
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.ports import Entry
 from gitops_rollout.semantics.flux_variables import list_open_variables
-from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.helm.release import NotRendered
+from gitops_rollout.source.file_discovery import is_manifest, is_within, parent_folder
+from gitops_rollout.source.helm.release import NamedChart, NotRendered
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.model_servers import mentions_engine
-from gitops_rollout.source.parsed_source import ObjectKey, unreachable_source
+from gitops_rollout.source.parsed_source import ObjectKey, Source, unreachable_source
 from gitops_rollout.source.symlinks import REGULAR
 from gitops_rollout.source.workload_mentions import declares_workload
 
 _Identity: TypeAlias = tuple[str, ...]
 _OWN_DOCUMENT = re.compile(rb"gitops-rollout\.io/(v\d|policy)")
-_UNMANAGED_KIND = re.compile(rb"kind\W+(Deployment|HelmRelease)\b")
+_UNMANAGED_KIND = re.compile(rb"kind\W+(Deployment|HelmRelease|\w*InferenceService)\b")
 _SHARED_KIND = re.compile(r"ConfigMap|Secret|(Helm|OCI|Git)Repository")
 """The kinds that a sync object, a release or a pod in another folder may refer to."""
-_TEMPLATE_NAME = re.compile(r"\.(ya?ml|json|jsonnet|libsonnet|cue|j2|jinja|tpl|tmpl|gotmpl|tgz)$")
+_TEMPLATE_NAME = re.compile(r"\.(ya?ml|json|jsonnet|libsonnet|cue|j2|jinja|tpl|tmpl|gotmpl)$")
 _VALUES_NAME = re.compile(r"(values|helmfile|\.argocd-source).*\.(ya?ml|gotmpl)$")
 _REFUSED_BY_ANY_TOOL = ("KUSTOMIZE_FAILED", "UNREADABLE")
 
@@ -50,25 +51,19 @@ def compare_repositories(
     reader: SideReader, old: Location, new: Location, *, build_all: bool, may_fetch: bool
 ) -> Comparison:
     """Read and compare two locations. With `may_fetch`, the remote charts of changed releases are fetched."""
-    # Two files, two charts or two overlays stand for each other, whatever deploys them.
-    if old.paths != new.paths or any(side.is_single_file or side.chart for side in (old, new)):
-        return _add_servers(compare_locations(reader, old, new, build_all=build_all), SiteChanges(), reader)
     search = _Search(reader, (old, new), build_all, may_fetch)
-    if search.is_foreign:
-        found = search.compare(assumes_targets=True)
-        search.report_unread_files()
-        nothing = unreachable_source("", {})
-        return Comparison(
-            before=nothing,
-            after=nothing,
-            workloads=found.workloads,
-            objects=found.objects,
-            errors=tuple(dict.fromkeys((*search.errors, *found.errors))),
-            warnings=search.notes,
-            not_compared=search.unknown,
-            unchanged_builds=search.skipped,
-        )
+    # Two files or two overlays stand for each other, whatever deploys them. So do charts with given values.
+    is_pair = old.paths != new.paths or any(
+        side.is_single_file or side.chart not in (None, NamedChart()) for side in (old, new)
+    )
+    is_searched = not is_pair and search.is_readable
+    if is_searched and search.is_foreign and search.has_own_layout:
+        return search.compare_all()
     result = compare_locations(reader, old, new, build_all=build_all)
+    if not is_searched or new.chart:
+        return _add_servers(result, SiteChanges(), reader)
+    if search.is_foreign and _has_environments(result.before):
+        return search.compare_all()
     search.governed = frozenset(search.list_governed(result))
     has_release = any(change.key.kind == "HelmRelease" for change in result.objects)
     found = search.compare(assumes_targets=bool(result.not_compared or result.errors or has_release))
@@ -82,6 +77,14 @@ def compare_repositories(
         not_compared=(*(each for each in result.not_compared if each.file not in rendered), *search.unknown),
     )
     return _add_servers(result, found, reader)
+
+
+def _has_environments(source: Source) -> bool:
+    """Return whether a workload is refused because several folders each have it once."""
+    return any(
+        len({item.built_by or parent_folder(item.file) for item in copies}) == len(copies) > 1
+        for copies in source.refused_specs.values()
+    )
 
 
 def _add_servers(result: Comparison, found: SiteChanges, reader: SideReader) -> Comparison:
@@ -153,7 +156,13 @@ class _Search:
     @cached_property
     def _reached(self) -> frozenset[str]:
         """What only one side deploys is added or deleted, although its files are on both."""
-        return self._sides[0].graph.reached | self._sides[1].graph.reached
+        return frozenset(path for target in self._synced for path in (target.folder, *target.inputs))
+
+    @cached_property
+    def _synced(self) -> list[Target]:
+        """The targets of both sides that are folders of the repository."""
+        targets = (target for side in self._sides for target in side.graph.targets)
+        return [target for target in targets if "path" in target.source or target.is_flux]
 
     @cached_property
     def _scope(self) -> Sequence[str]:
@@ -165,13 +174,43 @@ class _Search:
         return any(contains(folder, path) for folder in self._scope for path in paths)
 
     @property
-    def is_foreign(self) -> bool:
-        contents = [raw for side in self._sides for raw in side.builder.contents.values()]
-        if self.reader.has_settings or any(map(_OWN_DOCUMENT.search, contents)):
+    def is_readable(self) -> bool:
+        """Whether the named folders exist, and no unreadable file outside them prevents the search."""
+        try:
+            return any(side.files.has_files(path) for side in self._sides for path in self._scope)
+        except BadSettings:
             return False
+
+    @property
+    def _contents(self) -> list[bytes]:
+        return [raw for side in self._sides for raw in side.builder.contents.values()]
+
+    @cached_property
+    def is_foreign(self) -> bool:
+        return not self.reader.has_settings and not any(map(_OWN_DOCUMENT.search, self._contents))
+
+    @property
+    def has_own_layout(self) -> bool:
+        """Whether it has sync objects, or only such servers as a pass would merely copy."""
         if any(side.graph.written or side.unfollowed or side.graph.gaps for side in self._sides):
             return True
-        return any(map(mentions_engine, contents)) and not any(map(declares_workload, contents))
+        runs_pods = any(mentions_engine(raw) or _UNMANAGED_KIND.search(raw) for raw in self._contents)
+        return runs_pods and not any(map(declares_workload, self._contents))
+
+    def compare_all(self) -> Comparison:
+        found = self.compare(assumes_targets=True)
+        self._report_unread_files()
+        nothing = unreachable_source("", {})
+        return Comparison(
+            before=nothing,
+            after=nothing,
+            workloads=found.workloads,
+            objects=found.objects,
+            errors=tuple(dict.fromkeys((*self.errors, *found.errors))),
+            warnings=self.notes,
+            not_compared=self.unknown,
+            unchanged_builds=self.skipped,
+        )
 
     def list_governed(self, result: Comparison) -> Iterator[tuple[str, str]]:
         for source in (result.before, result.after):
@@ -202,7 +241,7 @@ class _Search:
         for target in side.graph.targets:
             if self._is_wanted(target.file, target.folder, *target.inputs):
                 yield target
-        synced = {target.folder for each in self._sides for target in each.graph.targets}
+        synced = {target.folder for target in self._synced}
         assumed = [*side.assume_targets(synced, self._reached)] if assumes_targets else []
         # Examples count only in a repository that has nothing else.
         ranks = [sample_rank(target.folder) for target in assumed if _may_serve(target)]
@@ -355,7 +394,7 @@ class _Search:
             if not is_same and self._is_wanted(file) and not sample_rank(file):
                 self._add_unknown(file, title, "its generator, plugin or repository cannot be followed")
 
-    def report_unread_files(self) -> None:
+    def _report_unread_files(self) -> None:
         """Report the changed files that may shape a server, but that no target or release has read."""
         released = dict.fromkeys(self.released)
         charts = self._sides[0].builder.charts | self._sides[1].builder.charts
@@ -369,17 +408,16 @@ class _Search:
             )
             if is_read or not self._is_wanted(path) or path.startswith(".") or sample_rank(path):
                 continue
-            if entry.mode in REGULAR and not is_values:
-                if not _TEMPLATE_NAME.search(path):
+            if entry.mode in REGULAR and not is_values and not is_within(path, charts):
+                content = side.tree.blob(entry.oid) if _TEMPLATE_NAME.search(path) else b""
+                if not mentions_engine(content) or (is_manifest(entry) and b"apiVersion" not in content):
                     continue
-                if not is_within(path, charts) and not mentions_engine(side.tree.blob(entry.oid)):
-                    continue
-                is_manifest = not is_within(path, charts) and path in self._sides[1].builder.contents
-                if is_manifest and not gaps and self._sides[1].builder.read_file(path):
+                if is_manifest(entry) and not gaps and self._sides[1].builder.read_file(path):
                     message = "it changed, but no kustomization or sync object deploys it"
                     self.notes.append(Problem(path, code="FILE_SKIPPED", message=message))
                     continue
-            self._add_unknown(path, "the objects that it shapes", "no build or release reads it")
+            if not path.endswith(".md"):
+                self._add_unknown(path, "the objects that it shapes", "no build or release reads it")
 
     def _add_unknown(self, file: str, title: str, cause: str, code: str = "NOT_KNOWN") -> None:
         message = f"the effect on {title} is not known: {cause}"

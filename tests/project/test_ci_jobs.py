@@ -12,7 +12,7 @@ import yaml
 
 from gitops_rollout.api.settings.schema import read_settings
 from tests import gitrepo
-from tests.cli.commands.test_diff_without_policy import server
+from tests.cli.support.plain_servers import server
 from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving

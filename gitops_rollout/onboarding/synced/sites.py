@@ -90,7 +90,7 @@ class Inventory:
             if chart not in reached and not is_released and charts.chart_serves_model(builder, chart):
                 for file in finder.find(chart).values() or [""]:
                     helm: Object = {"valueFiles": [f"/{file}"] if file else []}
-                    yield self._assume_application(file or chart, {"path": chart, "helm": helm})
+                    yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
 
     def _assume_application(self, place: str, source: Object) -> Target:
         folder = text(source["path"])
@@ -137,7 +137,8 @@ class Inventory:
         limits = self._reader.parser.limits
         for path in (changed & set(target.entries)) - self.builder.kustomizations.keys():
             try:  # the builder skips a broken document, which would read as a deletion
-                load(self.builder.contents[path], limits)
+                if b"apiVersion" in (content := self.builder.contents[path]):
+                    load(content, limits)
             except Unreadable as error:
                 raise NotBuilt(error.problem.code, f"{path}: {error.problem.message}") from None
         objects = target.objects

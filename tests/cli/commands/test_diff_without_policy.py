@@ -13,33 +13,11 @@ import yaml
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.cli.support.local_files import commit, settings, write
+from tests.cli.support.plain_servers import server
 from tests.reconcile.support.specs import serving
 
 slow = pytest.mark.slow
 URL = "https://git.example.com/team/fleet.git"
-
-
-def server(tag="v1", replicas=4, name="chat", *, image="vllm/vllm-openai", args="[]", spec="", pod=""):
-    return f"""\
-apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: {name}, namespace: ai}}
-spec:
-  replicas: {replicas}
-  {spec}
-  selector: {{matchLabels: {{app: {name}}}}}
-  template:
-    metadata:
-      labels:
-        app: {name}
-    spec:
-      {pod}
-      containers:
-      - name: engine
-        image: {image}:{tag}
-        args: {args}
-        resources: {{limits: {{nvidia.com/gpu: 2}}}}
-"""
 
 
 def document(api_version, kind, name, namespace="ai", **fields):
@@ -267,6 +245,16 @@ FOLLOWED = {
         {**CHART, "chart/values-prod.yaml": "tag: v1"},
         {"chart/values-prod.yaml": "tag: v2"},
         RESTART,
+    ),
+    "chart at the root": (
+        {path.removeprefix("chart/"): content for path, content in CHART.items()},
+        {"values.yaml": "{tag: v2, login: none}"},
+        RESTART,
+    ),
+    "ModelServing in two overlays": (
+        {**OVERLAYS, "base/chat.yaml": serving(), "staging/kustomization.yaml": "resources: [../base]"},
+        {"base/chat.yaml": serving(image="engine:2")},
+        [("chat", "RESTART", 4, 0)] * 2,
     ),
     "Flux images": (
         {**FLUX, "llm/chat.yaml": server()},
