@@ -402,7 +402,7 @@ class _Search:
         for path, (side, entry) in sorted(self._changed.items()):
             is_values = _VALUES_NAME.search(path) is not None
             # A chart's folder may hold further values files.
-            is_optional = is_values and not path.endswith("/values.yaml") and "/templates/" not in path
+            is_optional = is_values and not f"/{path}".endswith("/values.yaml") and "/templates/" not in path
             is_read = (
                 path in self._inputs or path in released or (is_within(path, released) and not is_optional)
             )

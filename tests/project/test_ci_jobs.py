@@ -186,7 +186,7 @@ def test_the_workflow_keeps_one_comment_without_settings(world, forge, comments)
         assert run_job(world, forge, "diff", "edit").returncode == 0
         bodies.append(comment(world.folder / f"runner-{index}"))
     assert "RESTART, 4 pods, 8 GPUs" in bodies[0]
-    assert ("No pod restarts" in bodies[1], "RESTART" in bodies[1]) == (True, False)
+    assert ("No model server restarts" in bodies[1], "RESTART" in bodies[1]) == (True, False)
     assert "The comparison failed" in comment(world.folder)
     (world.folder / "report.md").write_text("- `a → b`\n" * 9000)
     assert "- `a → b`\n\n**The rest is in the job summary.**" in comment(world.folder)

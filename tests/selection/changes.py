@@ -23,7 +23,7 @@ _OTHER_FOLDERS = {
     "gates": ("forge", "golden", "upgrade"),
     "history": ("cli",),
     "kinds": ("rollout", "simulate", "config_maps", "commits", "cases", "golden", "upgrade"),
-    "onboarding": ("takeover", "manual"),
+    "onboarding": ("takeover", "manual", "cli"),
     "output": ("reconcile", "golden", "upgrade", "corpus"),
     "passthrough": ("reconcile", "takeover", "commits"),
     "pipeline": ("reconcile", "service", "abort"),

@@ -125,9 +125,9 @@ def test_an_edit_under_a_policy_that_is_ignored_fails_exit_code(tmp_path):
     assert (validated.code, validated.out.startswith("NOT GATED")) == (0, True)
 
 
-def test_an_edit_without_a_policy_passes_exit_code(tmp_path):
+def test_an_edit_of_a_server_without_a_policy_fails_exit_code(tmp_path):
     old, new = (write_folder(tmp_path / image, set=leader_worker_set(image, "")) for image in ("old", "new"))
-    assert run("diff", old, new, "--exit-code").code == 0
+    assert run("diff", old, new, "--exit-code").code == 4
 
 
 def test_a_folder_policy_over_only_unmanaged_kinds_is_named(tmp_path):

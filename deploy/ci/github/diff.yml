@@ -46,7 +46,7 @@ jobs:
           git checkout --quiet "$base" # so that the pull request cannot change the settings
           gitops-rollout diff "$base" "$merge" --exit-code -o markdown >"$RUNNER_TEMP/diff.md" || status=$?
           case $status in
-            0) title="No pod restarts" ;;
+            0) title="No model server restarts" ;;
             4) title="Something restarts, is removed, or could not be compared" ;;
             *) title="The comparison failed" ;;
           esac
