@@ -8,6 +8,7 @@ import json
 import re
 from collections.abc import Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import Path
 from typing import TypeAlias
@@ -42,7 +43,7 @@ _OWN_DOCUMENT = re.compile(rb"gitops-rollout\.io/(v\d|policy)")
 _UNMANAGED_KIND = re.compile(rb"kind\W+(Deployment|HelmRelease|\w*InferenceService)\b")
 _SHARED_KIND = re.compile(r"ConfigMap|Secret|(Helm|OCI|Git)Repository")
 """The kinds that a sync object, a release or a pod in another folder may refer to."""
-_TEMPLATE_NAME = re.compile(r"\.(ya?ml|json|jsonnet|libsonnet|cue|j2|jinja|tpl|tmpl|gotmpl)$")
+_TEMPLATE_NAME = re.compile(r"\.(ya?ml|json|jsonnet|libsonnet|cue|j2|jinja|tpl|tmpl|gotmpl|tf)$")
 _VALUES_NAME = re.compile(r"(values|helmfile|\.argocd-source).*\.(ya?ml|gotmpl)$")
 _REFUSED_BY_ANY_TOOL = ("KUSTOMIZE_FAILED", "UNREADABLE")
 
@@ -408,6 +409,9 @@ class _Search:
             )
             if is_read or not self._is_wanted(path) or path.startswith(".") or sample_rank(path):
                 continue
+            if (reader := self._find_unbuilt_reader(path)) and _TEMPLATE_NAME.search(path):
+                self._add_unknown(path, reader, "that may read this file, and is not built")
+                continue
             if entry.mode in REGULAR and not is_values and not is_within(path, charts):
                 content = side.tree.blob(entry.oid) if _TEMPLATE_NAME.search(path) else b""
                 if not mentions_engine(content) or (is_manifest(entry) and b"apiVersion" not in content):
@@ -418,6 +422,11 @@ class _Search:
                     continue
             if not path.endswith(".md"):
                 self._add_unknown(path, "the objects that it shapes", "no build or release reads it")
+
+    def _find_unbuilt_reader(self, path: str) -> str:
+        patterns = self._sides[0].unbuilt_inputs | self._sides[1].unbuilt_inputs
+        matches = (title for end, title in patterns.items() if fnmatchcase(f"/{path}/", f"*/{end}/*"))
+        return next(matches, "")
 
     def _add_unknown(self, file: str, title: str, cause: str, code: str = "NOT_KNOWN") -> None:
         message = f"the effect on {title} is not known: {cause}"

@@ -44,6 +44,8 @@ from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.sync_folders import SyncFolders
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
+_PATH_FIELD = re.compile(r"path|chartHome|valueFiles|valuesFile|additionalValuesFiles")
+
 
 @dataclass(frozen=True, slots=True)
 class Release:
@@ -76,21 +78,55 @@ class Inventory:
         folders, chart_folders = [], []
         with suppress(BadSettings):  # this side has no files there
             folders, chart_folders = survey.root_folders, survey.charts
-        for folder in folders:
+        for folder in (*folders, *self._list_inner_environments(folders)):
             if folder not in builder.kustomizations:
-                yield self._assume_application(folder, {"path": folder, "directory": {}})
+                yield from self._assume_plain(folder)
             elif folder not in reached and (target := assume_target(builder, folder)).inputs.isdisjoint(
                 synced
             ):
                 yield target
         finder = _ValuesFinder(survey)
         released = b"".join(raw for raw in builder.contents.values() if b"HelmRelease" in raw)
-        for chart in chart_folders:
+        dependencies = {path for chart in chart_folders for path in self._list_dependencies(chart)}
+        for chart in (chart for chart in chart_folders if chart not in dependencies):
             is_released = re.search(rb"chart: .?\.?/?%b/?\W*$" % re.escape(chart.encode()), released, re.M)
-            if chart not in reached and not is_released and charts.chart_serves_model(builder, chart):
+            parts = (chart, *filter(None, self._list_dependencies(chart)))
+            serves = any(charts.chart_serves_model(builder, part) for part in parts)
+            if chart not in reached and not is_released and serves:
                 for file in finder.find(chart).values() or [""]:
                     helm: Object = {"valueFiles": [f"/{file}"] if file else []}
                     yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
+
+    def _list_inner_environments(self, roots: Sequence[str]) -> Iterator[str]:
+        """Yield each overlay that only other environments use as their base, as `dev` may use `prod`."""
+        built = {root: self.builder.list_inputs([root]) for root in roots}
+        for folder, parsed in self.builder.kustomizations.items():
+            own = environment_of(posixpath.basename(folder))
+            users = {environment_of(root) for root, inputs in built.items() if folder in inputs}
+            if own and users and users.isdisjoint((own, "")) and parsed.value.get("kind") != "Component":
+                yield folder
+
+    def _assume_plain(self, folder: str) -> Iterator[Target]:
+        """Files that hold the same object cannot be applied together, so each is then a target."""
+        whole = self._assume_application(folder, {"path": folder, "directory": {}})
+        keys = [
+            key
+            for file in whole.entries
+            for key in {key_of(each.value) for each in self.builder.read_file(file)}
+        ]
+        if len({*keys}) == len(keys):
+            yield whole
+            return
+        for file in whole.entries:
+            pattern = re.sub(r"[\[*?{]", "?", posixpath.basename(file))
+            yield self._assume_application(file, {"path": folder, "directory": {"include": pattern}})
+
+    def _list_dependencies(self, chart: str) -> Iterator[str | None]:
+        for entry in sequence(
+            at(charts._load(self.builder, posixpath.join(chart, "Chart.yaml")), "dependencies")
+        ):
+            if (repository := text(at(entry, "repository"))).startswith("file://"):
+                yield resolve_path(chart, repository.removeprefix("file://"))
 
     def _assume_application(self, place: str, source: Object) -> Target:
         folder = text(source["path"])
@@ -131,6 +167,21 @@ class Inventory:
                 if others:
                     stated[file, title_of(value)] = [*others, *sorted(self.list_revisions(value))]
         return stated
+
+    @cached_property
+    def unbuilt_inputs(self) -> dict[str, str]:
+        """A title for each pattern of the paths that are read by something that is not built here."""
+        named: dict[str, str] = {}
+        for (_, title), stated in self.unfollowed.items():
+            named |= dict.fromkeys(_list_named_paths(stated), title)
+        for folder, parsed in self.builder.kustomizations.items():
+            if parsed.value.get("helmCharts"):
+                paths = _list_named_paths([parsed.value["helmCharts"], parsed.value.get("helmGlobals")])
+                named |= dict.fromkeys((posixpath.join(folder, "charts"), *paths), folder or ".")
+        for path in self.builder.contents:
+            if posixpath.basename(path).startswith("helmfile."):
+                named[parent_folder(path) or "*"] = path
+        return named
 
     def build(self, target: Target, changed: Set[str]) -> list[Built]:
         """Return the objects that a folder's target applies. Raises NotBuilt."""
@@ -271,8 +322,19 @@ def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
 
 def title_site(target: Target) -> str:
     if target.is_assumed:
-        return (target.file if target.is_chart else target.folder) or "."
+        return (target.folder if target.is_flux else target.file) or "."
     return f"{target.title} in {target.file}"
+
+
+def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
+    """Yield the last parts of the paths in a specification, with `*` for each variable."""
+    for name, member in mapping(value).items():
+        yield from _list_named_paths(member, name)
+    for member in sequence(value):
+        yield from _list_named_paths(member, field)
+    if isinstance(value, str) and _PATH_FIELD.fullmatch(field):
+        pattern = re.sub(r"\{\{.*?\}\}|\$\{.*?\}|\*\*/", "*", value)
+        yield re.sub(r"^(\$[^/]*|\.\.?(?=/|$)|/)+", "", pattern).rstrip("/") or "*"
 
 
 def _cluster_of(target: Target) -> str:

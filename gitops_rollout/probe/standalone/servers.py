@@ -115,9 +115,12 @@ def _describe_connection(target: Target, reply: Reply) -> str:
     if reply.ending is Ending.REFUSED:
         return f"nothing listens at {url}; check the port, or add --wait 10m if the server is still starting"
     if reply.ending is Ending.BROKEN:
-        if target.tls:
-            return f"{url} does not speak TLS; check the port, or try http://"
-        return f"{url} does not speak plain HTTP; check the port, or try https://"
+        hint = (
+            "TLS; check the port, or try http://"
+            if target.tls
+            else "plain HTTP; check the port, or try https://"
+        )
+        return f"{url} does not speak {hint}"
     if not _resolves(target.address):
         return f"the host {target.address} is not known; check the URL"
     return f"{url} {describe_fault(reply, Expectation())}; check the address, the port and the network"

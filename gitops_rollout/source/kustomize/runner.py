@@ -22,6 +22,8 @@ _LOG_PREFIX = re.compile(r'error: |Error: |E\d{4} [\d:.]+ +\d+ [\w.]+:\d+\] "com
 """Matches the prefixes that kustomize and kubectl put before an error message."""
 _DUMPED_OBJECT = re.compile(r"map\[string\]interface \{\}\{.*\}")
 """Matches an object that an error prints in full. It may be a Secret."""
+_LITERALS = re.compile(r"literal sources \[.*", re.DOTALL)
+"""Matches the literals of a generator, which may fill a Secret."""
 _MAX_MESSAGE_LENGTH = 400
 
 
@@ -97,6 +99,7 @@ def _with_origins(kustomization: Object) -> bytes:
 def _format_failure(raw: bytes, root: Path) -> str:
     """Format the binary's error output as one line, with paths relative to the repository."""
     text = mask_text(_DUMPED_OBJECT.sub("an object cannot be printed", raw.decode("utf-8", "replace")))
+    text = _LITERALS.sub("a generator has a literal that is not KEY=VALUE", text)
     for temporary_folder in {os.path.realpath(root), str(root)}:
         text = text.replace(f"{temporary_folder}/", "").replace(temporary_folder, ".")
     line = " ".join("".join(letter if letter.isprintable() else " " for letter in text).split())

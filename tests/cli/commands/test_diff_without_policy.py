@@ -18,6 +18,7 @@ from tests.reconcile.support.specs import serving
 
 slow = pytest.mark.slow
 URL = "https://git.example.com/team/fleet.git"
+IMAGE = "vllm/vllm-openai"
 
 
 def document(api_version, kind, name, namespace="ai", **fields):
@@ -434,3 +435,66 @@ def test_settings_cannot_make_diff_run_a_program_of_the_repository(edit):
     Path("tool").chmod(0o755)
     result = run("diff", "-o", "json")
     assert (changes(result), "runs only with --config" in result.err) == (RESTART, True)
+
+
+@slow
+def test_files_with_the_same_server_are_environments(edit):
+    result = edit({"prod.yaml": server(), "staging.yaml": server(replicas=1)}, {"prod.yaml": server("v2")})
+    assert (changes(result), result.json["workloads"][0]["deployedBy"]) == (RESTART, "prod.yaml")
+
+
+@slow
+@pytest.mark.parametrize(("user", "expected"), [("dev", RESTART), ("clusters/prod", []), ("all", [])])
+def test_an_environment_that_is_the_base_of_another_is_compared_too(edit, user, expected):
+    pinned = {
+        "resources": ["../" * (user.count("/") + 1) + "prod"],
+        "images": [{"name": IMAGE, "newTag": "v0"}],
+    }
+    before = {
+        "prod/chat.yaml": server(image=IMAGE),
+        "prod/kustomization.yaml": "resources: [chat.yaml]",
+        f"{user}/kustomization.yaml": yaml.safe_dump(pinned),
+    }
+    assert changes(edit(before, {"prod/chat.yaml": server("v2", image=IMAGE)})) == expected
+
+
+@slow
+def test_a_local_dependency_is_compared_only_within_its_chart(edit):
+    dependencies = "[{name: llm, version: 1.0.0, repository: 'file://../chart'}]"
+    umbrella = {
+        "all/Chart.yaml": f"{{apiVersion: v2, name: all, version: 1.0.0, dependencies: {dependencies}}}"
+    }
+    assert changes(edit(CHART | umbrella, {"chart/values.yaml": "{tag: v2, login: none}"})) == RESTART
+
+
+def by_cluster(source):
+    template = {"metadata": {"name": "{{name}}"}, "spec": {"source": {"repoURL": URL, **source}}}
+    spec = {"generators": [{"clusters": {}}], "template": template}
+    return document("argoproj.io/v1alpha1", "ApplicationSet", "chat", "argocd", spec=spec)
+
+
+@slow
+@pytest.mark.parametrize(
+    "reader",
+    [
+        {"envs/helmfile.yaml": "releases: [{name: chat, chart: ../chart, values: [eu.yaml]}]"},
+        {"k/kustomization.yaml": "helmCharts: [{name: llm, valuesFile: ../envs/eu.yaml}]"},
+        {"set.yaml": by_cluster({"path": "chart", "helm": {"valueFiles": ["../envs/{{name}}.yaml"]}})},
+        {"app.yaml": application(path="envs", plugin={"name": "own"})},
+    ],
+    ids=["helmfile", "helmCharts", "cluster generator", "plugin"],
+)
+def test_a_file_that_an_unbuilt_tool_may_read_is_not_known(edit, reader):
+    before = CHART | reader | {"envs/eu.yaml": "tag: v1", "mkdocs.yml": "site_name: a"}
+    result = edit(before, {"envs/eu.yaml": "tag: v2", "mkdocs.yml": "site_name: b"})
+    assert (result.code, result.json["notCompared"]) == (4, ["envs/eu.yaml"])
+
+
+@slow
+def test_a_malformed_literal_of_a_secret_is_not_quoted(edit):
+    kustomization = (
+        "{resources: [chat.yaml], secretGenerator: [{name: s, literals: ['U=hunter1', 'T=hunter2']}]}"
+    )
+    before = {"chat.yaml": server(), "kustomization.yaml": kustomization}
+    result = edit(before, {"kustomization.yaml": kustomization.replace("T=", "T:")})
+    assert (result.code, "hunter" in result.out + result.err) == (3, False)
