@@ -12,9 +12,9 @@ from yarl import URL
 
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.errors import BadSettings, CredentialsRefused
-from gitops_rollout.net.tls import load_tls
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.probe.targets import Target
+from gitops_rollout.probe.tls import load_tls
 
 _API_PATH = re.compile(r"(/v1(/(models|chat/completions|completions|embeddings|rerank))?)?/*$")
 _HTML = re.compile(r"\s*<(!doctype|html|head|body|\?xml|h1|title)", re.IGNORECASE)
@@ -115,8 +115,12 @@ def _describe_connection(target: Target, reply: Reply) -> str:
     if reply.ending is Ending.REFUSED:
         return f"nothing listens at {url}; check the port, or add --wait 10m if the server is still starting"
     if reply.ending is Ending.BROKEN:
-        spoken, other = ("HTTPS", "http://") if target.tls else ("plain HTTP", "https://")
-        return f"{url} does not speak {spoken}; check the port, or try {other}"
+        hint = (
+            "TLS; check the port, or try http://"
+            if target.tls
+            else "plain HTTP; check the port, or try https://"
+        )
+        return f"{url} does not speak {hint}"
     if not _resolves(target.address):
         return f"the host {target.address} is not known; check the URL"
     return f"{url} {describe_fault(reply, Expectation())}; check the address, the port and the network"
