@@ -126,8 +126,11 @@ def _pair_objects(
 
 def _may_share_cluster(first: _Placed, second: _Placed) -> bool:
     one, other = first.site, second.site
-    pairs = ((one.environment, other.environment), (one.destination, other.destination))
-    return one.identity == other.identity or all(a == b or not (a and b) for a, b in pairs)
+    # An unknown environment may be any, and `prod` is `production`.
+    short, long = sorted((one.environment, other.environment), key=len)
+    is_alike = not short or (long.startswith(short) and long.isalpha()) or short == long
+    has_one_cluster = len({one.destination, other.destination} - {""}) < 2
+    return one.identity == other.identity or (is_alike and has_one_cluster)
 
 
 def _compare_object(old: _Placed | None, new: _Placed | None, placed: _Placed) -> ObjectChange | None:
@@ -226,6 +229,12 @@ def _list_notes(verdict: Verdict, spec: Spec, placed: _Placed, old: _Placed | No
     messages = []
     if verdict is Verdict.RESTART and spec.key.kind == manifest.KIND:
         messages.append(_describe_update(spec))
+    if (
+        verdict is Verdict.SCALE_ONLY
+        and spec.key.kind == manifest.KIND
+        and spec.controls.get("replicas") == 0
+    ):
+        messages.append("No pod remains, so its requests fail.")
     if verdict is Verdict.DELETED:
         messages.append("Its pods stop if the tool that applies it prunes; otherwise they keep running.")
     if old and old.site.identity != placed.site.identity:
@@ -244,7 +253,7 @@ def _describe_update(spec: Spec) -> str:
     if spec.controls.get("paused"):
         return "It is paused, so its pods are replaced once it is resumed."
     if not replicas:
-        return "Git states no replicas. Pods that an autoscaler or a person has started are replaced."
+        return "Git states zero replicas. Pods that an autoscaler or a person has started are replaced."
     outage = "requests fail until a new pod has loaded the model"
     if at(spec.controls, "strategy", "type") == "Recreate":
         return f"Recreate: all pods stop first, so {outage}."

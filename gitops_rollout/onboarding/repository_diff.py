@@ -407,10 +407,17 @@ class _Search:
             is_read = (
                 path in self._inputs or path in released or (is_within(path, released) and not is_optional)
             )
-            if is_read or not self._is_wanted(path) or path.startswith(".") or sample_rank(path):
+            if is_read or not self._is_wanted(path) or path.startswith("."):
+                continue
+            if sample_rank(path):
+                if is_manifest(entry) and mentions_engine(side.tree.blob(entry.oid)):
+                    message = (
+                        "it changed, but is taken for an example; to compare it, name its folder in --path"
+                    )
+                    self.notes.append(Problem(path, code="FILE_SKIPPED", message=message))
                 continue
             if (reader := self._find_unbuilt_reader(path)) and _TEMPLATE_NAME.search(path):
-                self._add_unknown(path, reader, "that may read this file, and is not built")
+                self._add_unknown(path, reader, "it may read this file, but diff cannot build it")
                 continue
             if entry.mode in REGULAR and not is_values and not is_within(path, charts):
                 content = side.tree.blob(entry.oid) if _TEMPLATE_NAME.search(path) else b""

@@ -115,7 +115,8 @@ class Judgement(NamedTuple):
 def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) -> Judgement | None:
     """Judge the pairs that followed a request's warm-up. Return None if it takes another pair."""
     last, expect, problem = pairs[-1], request.expect, partial(describe_problem, request)
-    for side, reply in (("stable", last.stable), ("the candidate", last.candidate)):
+    first = "the server" if probe.is_standalone and last.stable.is_stand_in else "stable"
+    for side, reply in ((first, last.stable), ("the candidate", last.candidate)):
         if reply.ending is Ending.UNREACHABLE or reply.withheld is Withheld.UNKNOWN_KIND:
             return Judgement(Outcome.UNREACHABLE, last, f"{side} {describe_fault(reply, expect)}")
 
@@ -442,6 +443,8 @@ def _conclude(probe: Probe, judgement: Judgement, remedy: str = "") -> Finding:
         remedy = "if it is only busy, raise the probe's timeout"
     elif stable.ending is Ending.BROKEN and not stable.status:
         remedy = remedies.no_http
+    elif stable.status == 429:
+        remedy = "it is busy, or limits the rate of requests"
     else:
-        is_broken = stable.status != 429 and not stable.withheld
+        is_broken = not stable.withheld
     return Finding(Answer.UNKNOWN, f"{judgement.reason}; {remedy}", is_broken=is_broken)

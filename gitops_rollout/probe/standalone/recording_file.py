@@ -95,7 +95,7 @@ def _read(file: Path) -> str:
 
 def _check_values(answers: StableAnswers) -> None:
     """Raise ValueError for a value that the probe never records."""
-    if not answers.models or not answers.replies:
+    if not (answers.models and answers.replies and answers.readings):
         raise ValueError("it is empty")
     for reading in answers.readings:
         sketch = [*map(float, reading.vectors.sketch.split())] if reading.vectors else []

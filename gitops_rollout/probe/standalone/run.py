@@ -179,11 +179,9 @@ class _Run:
             )
         except Stopped:
             finding = _OUT_OF_TIME
-        stable = watch.client.stable
-        if stable and finding.answer is not Answer.NO:
-            check_listing(stable, self._get(stable, Api.MODELS))
-        if finding.answer is Answer.UNKNOWN and not finding.is_broken:
-            check_listing(self.candidate, self._get(self.candidate, Api.MODELS))
+        if finding.answer is not Answer.NO:
+            for target in filter(None, (watch.client.stable, None if finding.is_broken else self.candidate)):
+                check_listing(target, self._get(target, Api.MODELS))
         finding = _require_evidence(finding, watch)
         mask = watch.client.mask
         verdict = _judge(finding, is_compared=self.plan.stable is not None)
@@ -227,8 +225,10 @@ def _require_evidence(finding: Finding, watch: Watch) -> Finding:
         return finding
     if not finding.requests:
         reason = f"no model answered a request to chat, complete, embed or rerank; {finding.description}"
+    elif failing := [target for target, faults in watch.faults.items() if len(faults) > 1]:
+        reason = f"the probe is incomplete, because {url_of(failing[0])} {watch.faults[failing[0]][0]}"
     elif stable and stable not in watch.has_served:
-        reason = f"nothing was compared, because stable {watch.fault}; {finding.description}"
+        reason = f"nothing was compared, because stable refuses these requests; {finding.description}"
     else:
         return finding
     return replace(finding, answer=Answer.UNKNOWN, description=reason)

@@ -8,7 +8,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
 from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.conversation import Call
+from gitops_rollout.probe.conversation import Call, _rejects_api
 from gitops_rollout.probe.form import find_case
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, excerpt
 from gitops_rollout.probe.standalone.servers import check_login
@@ -32,8 +32,8 @@ class Watch:
     padding: int = 0
     """The length of the longest built-in prompt that was answered."""
     has_served: set[Target] = field(default_factory=set)
-    fault: str = ""
-    """Completes "stable …" with its first fault."""
+    faults: dict[Target, list[str]] = field(default_factory=dict)
+    """Each completes "the server …", for a request that it has not served since its last answer."""
     _stages: set[str] = field(default_factory=set)
 
     def send(self, stable_call: Call, candidate_call: Call) -> Pair:
@@ -78,20 +78,27 @@ class Watch:
             self.withheld.add(reply.withheld)
         if call.body is None:
             return
-        if reply.status == 200:
+        fault = describe_fault(reply, Expectation())
+        if fault and not _is_refusal(call, reply):
+            self.faults.setdefault(target, []).append(fault)
+        if not fault:
+            self.faults.pop(target, None)
             self.has_served.add(target)
             self.generates |= call.api.generates
-            if call.is_read and call.request and reply.ending is Ending.COMPLETE and not reply.defect:
-                self.padding = max(self.padding, call.request.padding)
+            self.padding = max(self.padding, call.request.padding if call.is_read and call.request else 0)
         elif target not in self.has_served and not (call.request and call.request.expect.status != 200):
             check_login(target, reply)
-            if target == self.client.stable:
-                self.fault = self.fault or describe_fault(reply, Expectation())
 
     def _announce(self, stage: str) -> None:
         if stage and stage not in self._stages:
             self._stages.add(stage)
             self.on_progress(stage)
+
+
+def _is_refusal(call: Call, reply: Reply) -> bool:
+    """Return whether a server only lacks a feature. Some say so with status 500."""
+    is_optional = not {"logprobs", "tools", "response_format"}.isdisjoint(call.body or ())
+    return _rejects_api(reply) or (is_optional and reply.ending is Ending.COMPLETE)
 
 
 def _name_stage(call: Call, probe: Probe) -> str:

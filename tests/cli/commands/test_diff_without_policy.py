@@ -498,3 +498,21 @@ def test_a_malformed_literal_of_a_secret_is_not_quoted(edit):
     before = {"chat.yaml": server(), "kustomization.yaml": kustomization}
     result = edit(before, {"kustomization.yaml": kustomization.replace("T=", "T:")})
     assert (result.code, "hunter" in result.out + result.err) == (3, False)
+
+
+@slow
+@pytest.mark.parametrize(("folder", "code"), [("production", 0), ("prod-eu", 4), ("staging", 4)])
+def test_another_spelling_of_an_environment_is_no_deletion(edit, folder, code):
+    assert (
+        edit({"prod/chat.yaml": server()}, {"prod/chat.yaml": None, f"{folder}/chat.yaml": server()}).code
+        == code
+    )
+
+
+@slow
+def test_a_changed_server_that_is_taken_for_an_example_is_named(edit):
+    result = edit({"llm/chat.yaml": server(), "demo/chat.yaml": server()}, {"demo/chat.yaml": server("v2")})
+    assert [(each["file"], each["code"]) for each in result.json["warnings"]] == [
+        ("demo/chat.yaml", "FILE_SKIPPED")
+    ]
+    assert changes(run("diff", "--path", "demo", "-o", "json")) == RESTART

@@ -77,7 +77,25 @@ def test_a_server_alone_is_recorded_only_if_it_passes(probe, serve, engine, expe
 @slow
 def test_a_stable_that_answers_nothing_passes_no_candidate(probe, serve):
     ended = probe(serve(), "--against", serve(fault=500))
-    assert (ended.code, "because stable answers with status 500" in ended.out) == (7, True), ended
+    assert (ended.code, "answers with status 500" in ended.out) == (7, True), ended
+
+
+@slow
+def test_a_stable_that_stops_answering_passes_no_candidate_and_is_not_recorded(probe, serve):
+    class Failing(Engine):
+        fault = property(lambda self: 500 if len(self.received) > 7 else "", lambda *_: None)
+
+    ended = probe(serve(), "--against", serve(Failing()))
+    assert (ended.code, "the probe is incomplete" in ended.out) == (7, True), ended
+    assert (probe(serve(Failing()), "--record", "before.json").code, Path("before.json").exists()) == (
+        5,
+        False,
+    )
+
+
+@slow
+def test_only_wrong_answers_are_named_although_a_model_may_be_meant_to_give_them(probe, serve):
+    assert "answers to easy questions is right" in probe(serve()).out
 
 
 @slow
