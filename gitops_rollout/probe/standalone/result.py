@@ -29,6 +29,7 @@ class OptionalTest(StrEnum):
     LOAD_TEST = "loadTest"
     IDLE_MODELS = "idleModels"
     LOGPROBS = "logprobs"
+    LONG_PROMPTS = "longPrompts"
     JSON_SCHEMA = "jsonSchema"
     COMPARISON = "comparison"
     REQUESTS = "requests"
@@ -38,6 +39,7 @@ _TITLES = {
     OptionalTest.LOAD_TEST: "the load test",
     OptionalTest.IDLE_MODELS: "models that are not loaded",
     OptionalTest.LOGPROBS: "the comparison of token probabilities",
+    OptionalTest.LONG_PROMPTS: "token probabilities after long prompts",
     OptionalTest.JSON_SCHEMA: "requests with a JSON schema",
     OptionalTest.COMPARISON: "every comparison",
     OptionalTest.REQUESTS: "the comparison of your requests",

@@ -205,6 +205,8 @@ class _Run:
         elif plan.stable and finding.answer is Answer.YES and watch.generates and not finding.distances:
             reason = "a server returned too few" if self.probe.compare_answers else "compareAnswers is false"
             yield LeftOut(OptionalTest.LOGPROBS, reason)
+        elif any(distance.long is None for distance in finding.distances):
+            yield LeftOut(OptionalTest.LONG_PROMPTS, "a server reads too slowly, or has a short context")
         if self.risks.schema and watch.generates:
             yield LeftOut(OptionalTest.JSON_SCHEMA, self.risks.schema, _RISKY)
         elif recording and not recording.has_schema and watch.generates:

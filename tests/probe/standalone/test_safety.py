@@ -103,6 +103,6 @@ def test_a_recorded_server_that_reads_slowly_gets_no_long_prompt_nor_does_its_su
     engines = Engine(), Engine()
     assert "reads prompts slowly" in probe(serve(engines[0]), "--record", "before.json").out
     monkeypatch.setattr(reading, "_MAX_STALL_SECONDS", 10)
-    assert "short prompts only" in probe(serve(engines[1]), "--against", "before.json").out
+    assert "longPrompts" in probe(serve(engines[1]), "--against", "before.json", "-o", "json").left_out
     for engine in engines:
         assert 300 < max(len(json.dumps(body).split()) for _, body, _ in engine.received) < 500
