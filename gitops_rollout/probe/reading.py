@@ -101,7 +101,8 @@ class Reader:
         if self.max_padding:
             return [size for size in _LONG_PROMPTS if size <= self.max_padding] or [shortest]
         baseline = min(self._first_tokens, default=0)
-        if baseline * longest / _QUESTION_TOKENS <= _MAX_STALL_SECONDS:
+        # A person may repeat the command, and the questions then come from the server's cache.
+        if baseline * longest / _QUESTION_TOKENS <= _MAX_STALL_SECONDS and not self.probe.is_standalone:
             return _LONG_PROMPTS
         # The cause may also be a queue or the network, which do not grow with the prompt. So try a short one.
         body = _build_body(api, long_text(shortest, self.nonce) + QUESTIONS[0].prompt(api), _MIN_TOKENS)

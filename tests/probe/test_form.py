@@ -89,7 +89,7 @@ def test_evidence_names_each_field():
     blank = probe_models(CHAT, Model("", thinks="It is ANSWER."), 1)
     assert blank.samples[0].endswith('candidate: reasoning "It is Paris.", content "", finish stop (empty)')
     lost = probe_models(CHAT, Model(obeys=0), 1)
-    assert """tool call "get_weather {'city': 'Oslo'}", finish tool_calls, usage 7+2=9""" in lost.samples[1]
+    assert """tool call "get_weather {'city': 'Oslo'}", finish tool_calls, usage 67+2=69""" in lost.samples[1]
 
 
 @pytest.mark.parametrize(("status", "refusals"), [(400, 2), (500, 4)])

@@ -16,7 +16,7 @@ def test_ollama_loads_a_model_only_if_asked(probe, tmp_path):
     weights = llama.write_model(tmp_path / "model.gguf").read_bytes()
     with ollama.serve(tmp_path / "store", OLLAMA_CONTEXT_LENGTH="512") as server:
         url = f"127.0.0.1:{server.port}"
-        server.add("old:1b", weights)
+        server.add("old:1b", weights[:-4] + bytes(4))  # equal weights would share one process
         server.add("chat:latest", weights)
         ended = probe(url, *PATIENT)
         assert (ended.json["verdict"], "idleModels" in ended.left_out, server.loaded) == ("unknown", True, [])
