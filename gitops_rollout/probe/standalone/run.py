@@ -197,16 +197,8 @@ class _Run:
         recording = self.recording
         if plan.stable is None and plan.record is None:
             yield LeftOut(OptionalTest.COMPARISON, "there is only one server", "--against")
-        elif watch.generates and (self.risks.logprobs or Withheld.RISKY in watch.withheld):
-            reason = self.risks.logprobs or "they have crashed SGLang under speculative decoding"
-            yield LeftOut(OptionalTest.LOGPROBS, reason, _RISKY)
-        elif recording and not recording.has_logprobs and watch.generates:
-            yield LeftOut(OptionalTest.LOGPROBS, "the recording has none")
-        elif plan.stable and finding.answer is Answer.YES and watch.generates and not finding.distances:
-            reason = "a server returned too few" if self.probe.compare_answers else "compareAnswers is false"
-            yield LeftOut(OptionalTest.LOGPROBS, reason)
-        elif any(distance.long is None for distance in finding.distances):
-            yield LeftOut(OptionalTest.LONG_PROMPTS, "a server reads too slowly, or has a short context")
+        elif watch.generates:
+            yield from self._list_missing_logprobs(watch, finding)
         if self.risks.schema and watch.generates:
             yield LeftOut(OptionalTest.JSON_SCHEMA, self.risks.schema, _RISKY)
         elif recording and not recording.has_schema and watch.generates:
@@ -218,6 +210,18 @@ class _Run:
             yield LeftOut(OptionalTest.IDLE_MODELS, first_few(idle, 10), "--load-models")
         if not self.probe.load_test:
             yield LeftOut(OptionalTest.LOAD_TEST, "it could slow down clients", "--load-test")
+
+    def _list_missing_logprobs(self, watch: Watch, finding: Finding) -> Iterator[LeftOut]:
+        if self.risks.logprobs or Withheld.RISKY in watch.withheld:
+            reason = self.risks.logprobs or "they have crashed SGLang under speculative decoding"
+            yield LeftOut(OptionalTest.LOGPROBS, reason, _RISKY)
+        elif self.recording and not self.recording.has_logprobs:
+            yield LeftOut(OptionalTest.LOGPROBS, "the recording has none")
+        elif self.plan.stable and finding.answer is Answer.YES and not finding.distances:
+            reason = "a server returned too few" if self.probe.compare_answers else "compareAnswers is false"
+            yield LeftOut(OptionalTest.LOGPROBS, reason)
+        elif any(distance.long is None for distance in finding.distances):
+            yield LeftOut(OptionalTest.LONG_PROMPTS, "a server reads too slowly, or has a short context")
 
 
 def _require_evidence(finding: Finding, watch: Watch) -> Finding:
