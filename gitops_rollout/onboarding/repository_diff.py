@@ -156,7 +156,7 @@ class _Search:
 
     @cached_property
     def _reached(self) -> frozenset[str]:
-        """What only one side deploys is added or deleted, although its files are on both."""
+        """The files and folders that a sync object deploys on either side. They get no assumed target."""
         return frozenset(path for target in self._synced for path in (target.folder, *target.inputs))
 
     @cached_property

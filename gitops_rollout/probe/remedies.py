@@ -52,5 +52,5 @@ def choose_remedies(probe: Probe) -> Remedies:
 
 
 def advise_setting(probe: Probe, line: str) -> str:
-    """Say how to give the probe a setting, such as `contextLength: 4096`."""
+    """Return the remedy that applies a setting, such as `contextLength: 4096`."""
     return f"add --set {shlex.quote(line)}" if probe.is_standalone else f"write {line}"

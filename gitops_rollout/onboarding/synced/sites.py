@@ -151,7 +151,7 @@ class Inventory:
 
     @cached_property
     def unfollowed(self) -> dict[tuple[str, str], Json]:
-        """What each sync object states whose folder is not read, by its file and title."""
+        """The specifications of the sync objects that cannot be followed, by file and title."""
         stated: dict[tuple[str, str], Json] = {}
         for file, value in self._folders.declared:
             if value["kind"] == "ApplicationSet":

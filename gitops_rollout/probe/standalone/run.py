@@ -38,7 +38,7 @@ _RISKY = "--risky-requests"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """What to probe, and how far to go."""
+    """The servers, settings and options of one run."""
 
     candidate: Server
     stable: Server | Path | None
@@ -54,7 +54,7 @@ class Plan:
 
 
 def is_url(written: str) -> bool:
-    """Tell a server's address from the name of a recording."""
+    """Return whether an argument is a server's address, and not the path of a recording."""
     return "://" in written or (bool(_ADDRESS.fullmatch(written)) and not Path(written).exists())
 
 
