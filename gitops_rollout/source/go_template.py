@@ -51,6 +51,7 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "dig": lambda *path: path[-2] if at(path[-1], *path[:-2]) is None else at(path[-1], *path[:-2]),
     "hasKey": lambda value, key: key in value,
     "index": _index,
+    "print": lambda *texts: "".join(texts),
     "base": posixpath.basename,
     "lower": str.lower,
     "normalize": normalize_name,

@@ -1,0 +1,76 @@
+"""An edit of a person's YAML changes only the lines that it must."""
+
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+
+from gitops_rollout.api.json_values import with_at
+from gitops_rollout.documents.text_edits import edit_document
+from tests.drawn import drawn
+
+WRITTEN = """\
+---
+# The model server.
+metadata:
+  name: &app chat  # short
+spec:
+  path: |
+    two
+    lines
+
+  # The driver comes first.
+  dependsOn:
+    - name: gpu
+      namespace: system
+    - name: *app  # itself
+  labels: {app: *app}
+# The end.
+"""
+VALUE = yaml.safe_load(WRITTEN)
+
+
+@pytest.mark.parametrize(
+    ("path", "new", "old_text", "new_text"),
+    [
+        (("metadata", "annotations"), {"a": "true"}, "# short\n", '# short\n  annotations:\n    a: "true"\n'),
+        (("spec", "suspend"), True, "# The end", "  suspend: true\n# The end"),
+        (("spec", "dependsOn"), [{"name": "chat"}], "    - name: gpu\n      namespace: system\n", ""),
+        (("spec", "dependsOn", 0), {"namespace": "system"}, "name: gpu\n      ", ""),
+        (("spec", "dependsOn", 1, "name"), "embed", "name: *app", 'name: "embed"'),
+        (("spec", "dependsOn"), [*VALUE["spec"]["dependsOn"], "b"], "# itself\n", "# itself\n    - b\n"),
+        (("spec", "labels", "b"), "c", "{app: *app}", '{"app": "chat", "b": "c"}'),
+    ],
+)
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+def test_other_lines_stay(path, new, old_text, new_text, newline):
+    edited = edit_document(WRITTEN.replace("\n", newline), with_at(VALUE, path, new))
+    assert edited == WRITTEN.replace(old_text, new_text).replace("\n", newline)
+
+
+def test_removing_an_addition_restores_the_text():
+    marked = with_at(with_at(VALUE, ("metadata", "annotations"), {"a": "b"}), ("spec", "suspend"), new=True)
+    assert edit_document(edit_document(WRITTEN, marked), VALUE) == WRITTEN
+
+
+def test_edit_of_an_anchor_leaves_its_aliases_at_their_value():
+    wanted = with_at(VALUE, ("metadata", "name"), "embed")
+    assert yaml.safe_load(edit_document(WRITTEN, wanted)) == wanted
+
+
+KEYS = st.sampled_from("abc")
+VALUES = st.dictionaries(
+    KEYS,
+    st.recursive(
+        st.sampled_from([None, 2, "x", "- y", "two\nlines"]),
+        lambda inner: st.lists(inner, max_size=3) | st.dictionaries(KEYS, inner),
+        max_leaves=6,
+    ),
+    min_size=1,
+)
+
+
+@drawn(100)
+@given(VALUES, VALUES, st.sampled_from([False, None, True]))
+def test_any_edit_yields_the_wanted_value(old, new, style):
+    assert yaml.safe_load(edit_document(yaml.safe_dump(old, default_flow_style=style), new)) == new
