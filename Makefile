@@ -241,7 +241,7 @@ audit: $(TOOLS)/.installed
 	$(TOOLS)/bin/pip-audit --strict --require-hashes --disable-pip --requirement .ci/image.lock
 
 fuzz: $(INSTALLED) $(TOOLS)/.installed
-	for target in documents specs quantities rollout-files webhooks forges routers; do \
+	for target in documents specs quantities rollout-files webhooks forges routers variables templates generators; do \
 		PYTHONPATH=$(TOOLS)/fuzz $(BIN)/python -m tests.fuzz.run $$target $(TOOLS)/found/$$target $(SECONDS) || exit 1; \
 	done
 

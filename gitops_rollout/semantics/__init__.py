@@ -8,5 +8,5 @@ defaults, and `crd_validation` checks values against them (without CEL). `paths`
 data, in `go_types` and `crd_schema`. `go_regexp` checks the syntax of patterns.
 
 `crd_definition` extracts the schemas from a CRD. `environment_variables` expands the variables in a
-container's command, and `flux_variables` those of Flux's `postBuild`.
+container's command, and `flux_variables` those of Flux's `postBuild`. `budget` limits such expansions.
 """

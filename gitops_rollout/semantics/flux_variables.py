@@ -6,15 +6,19 @@ variables in an annotation. Any other object has its final text, and tells Flux 
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import reduce
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.semantics.budget import Budget
 
 OPEN_VARIABLES = "gitops-rollout.io/variables"
 SUBSTITUTE = "kustomize.toolkit.fluxcd.io/substitute"
-EXPRESSION = re.compile(r"\$\$|\$\{(?P<name>#?\w+)(?P<operation>(?:\$\{[^{}]*\}|[^}])*+)\}")
+_OPERATION = reduce(lambda inner, _: rf"(?:\$\{{{inner}\}}|(?!\$\{{)[^}}])*+", range(4), "")
+"""It ends at a variable that is not closed, or else each of those would scan the rest of the text."""
+EXPRESSION = re.compile(rf"\$\$|\$\{{(?P<name>#?\w++)(?P<operation>{_OPERATION})\}}")
 """Matches an escaped dollar sign, or a variable. Its default may hold further variables."""
 
 
@@ -24,9 +28,10 @@ class Variables:
     """None for a variable that is defined, but whose value only the cluster has."""
     is_complete: bool = True
     """Whether no other variable is defined."""
+    budget: Budget = field(default_factory=Budget, compare=False)
 
     def substitute(self, content: str) -> tuple[str, list[str]]:
-        """Return the new text, and the variables that remain. If any does, the text stays escaped."""
+        """Return the new text, and the variables that remain, which leave it escaped. Raises TooLarge."""
         remaining = set()
 
         def replace(match: re.Match[str]) -> str:
@@ -41,6 +46,7 @@ class Variables:
     def _evaluate(self, name: str, operation: str) -> str | None:
         default = re.fullmatch(r"(?::?=|:-)(.*)", operation, re.DOTALL)
         value = self.values.get(name, "" if default and self.is_complete else None)
+        self.budget.spend(len(value or ""))
         if value is None:
             return None
         value = value.replace("\n", "")
@@ -50,6 +56,7 @@ class Variables:
         if part := re.fullmatch(r":(\d{1,9})(?::(\d{1,9}))?", operation):
             return value[int(part[1]) :][: int(part[2]) if part[2] else None]
         if swap := re.fullmatch(r"/(/?)([^/\\$#%]+)/([^/\\$]*)", operation):
+            self.budget.spend(value.count(swap[2]) * len(swap[3]) if swap[1] else 0)
             return value.replace(swap[2], swap[3], -1 if swap[1] else 1)
         return value if default else {"": value, "^^": value.upper(), ",,": value.lower()}.get(operation)
 
@@ -73,9 +80,7 @@ def holds_only_variables(secret: Object) -> bool:
 
 def is_exempt(manifest: Json) -> bool:
     """Return whether Flux substitutes nothing in an object."""
-    return any(
-        at(manifest, "metadata", field, SUBSTITUTE) == "disabled" for field in ("annotations", "labels")
-    )
+    return any(at(manifest, "metadata", part, SUBSTITUTE) == "disabled" for part in ("annotations", "labels"))
 
 
 def has_expressions(value: Json) -> bool:

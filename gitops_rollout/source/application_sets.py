@@ -8,16 +8,16 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import PurePosixPath
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Trees
+from gitops_rollout.semantics.budget import Budget
 from gitops_rollout.source.go_template import format_value, normalize_name, render_go_template
 
 _PLACEHOLDER = re.compile(r"\{\{([^{}]*)\}\}")
 _REMOTE_SCHEMES = ("http://", "https://", "ssh://", "git@")
-_MAX_PARAMETER_SETS = 10_000
 
 
 class NotGenerated(Exception):
@@ -28,26 +28,21 @@ class NotGenerated(Exception):
         self.reason = reason
 
 
-def generate_applications(application_set: Object, tree: Trees, commit: str, url: str) -> list[Object]:
+def generate_applications(
+    application_set: Object, tree: Trees, commit: str, url: str, budget: Budget | None = None
+) -> list[Object]:
     """Return the Applications, in the set's namespace. `url` is that of `tree`. Raises NotGenerated."""
     spec = mapping(application_set.get("spec"))
-    generation = _Generation(tree, commit, url, is_go=spec.get("goTemplate") is True)
+    generation = _Generation(tree, commit, url, spec.get("goTemplate") is True, budget or Budget())
     fixed: Object = {
         "apiVersion": application_set.get("apiVersion"),
         "kind": "Application",
         "metadata": {"namespace": at(application_set, "metadata", "namespace")},
     }
-    applications = []
-    for generator in map(mapping, sequence(spec.get("generators"))):
-        override = _without_empty(at(generator, _kind_of(generator), "template"))
-        template = merge_patch(spec.get("template"), override)
-        for parameters in generation.generate(generator):
-            patch_text = generation.fill_text(text(spec.get("templatePatch")), parameters)
-            patch = load_single_or_none(patch_text.encode(), Limits()) if patch_text.strip() else {}
-            if not isinstance(patch, dict):
-                raise NotGenerated("its templatePatch does not render to a mapping")
-            applications.append(merge_patch(merge_patch(generation.fill(template, parameters), patch), fixed))
-    return applications
+    try:
+        return [merge_patch(application, fixed) for application in generation.list_applications(spec)]
+    except ValueError as error:
+        raise NotGenerated(f"its template cannot be rendered: {error}") from None
 
 
 def merge_patch(value: Json, patch: Object) -> Object:
@@ -73,7 +68,20 @@ class _Generation:
     commit: str
     url: str
     is_go: bool
-    count: int = 0
+    budget: Budget
+
+    def list_applications(self, spec: Object) -> Iterator[Object]:
+        for generator in map(mapping, sequence(spec.get("generators"))):
+            self.budget.spend_on(spec.get("template"))
+            template = _override(spec.get("template"), at(generator, _kind_of(generator), "template"))
+            for parameters in self.generate(generator):
+                application = mapping(self.fill(template, parameters))
+                patch = self._load(self.fill_text(text(spec.get("templatePatch")), parameters).encode(), {})
+                if not isinstance(patch, dict):
+                    raise NotGenerated("its templatePatch does not render to a mapping")
+                if at(patch, "spec", "project"):  # Argo CD does not let a patch change it
+                    patch = with_at(patch, ("spec", "project"), at(application, "spec", "project"))
+                yield merge_patch(application, patch)
 
     def generate(self, generator: Object) -> Iterator[Object]:
         """Yield the parameters of each Application."""
@@ -82,13 +90,12 @@ class _Generation:
         if kind not in methods:
             raise NotGenerated(f"it has a generator {kind!r}, and only list, git and matrix are read")
         for parameters in methods[kind](mapping(generator[kind])):
-            self.count += 1
-            if self.count > _MAX_PARAMETER_SETS:
-                raise NotGenerated(f"its generators have more than {_MAX_PARAMETER_SETS} results")
+            self.budget.spend_on([parameters, generator.get("selector")])
             if _selects(mapping(generator.get("selector")), dict(_flatten(parameters))):
                 yield parameters
 
     def fill(self, value: Json, parameters: Object) -> Json:
+        self.budget.spend()
         if isinstance(value, dict):
             return {self.fill_text(key, parameters): self.fill(value[key], parameters) for key in value}
         if isinstance(value, list):
@@ -96,18 +103,29 @@ class _Generation:
         return self.fill_text(value, parameters) if isinstance(value, str) else value
 
     def fill_text(self, template: str, parameters: Object) -> str:
+        self.budget.spend(len(template), steps=0)
         if "{{" not in template:
             return template
-        if not self.is_go:
-            flat = dict(_flatten(parameters))
-            return _PLACEHOLDER.sub(lambda match: flat.get(match[1].strip(), match[0]), template)
-        try:
-            return render_go_template(template, parameters)
-        except ValueError as error:
-            raise NotGenerated(f"its template cannot be rendered: {error}") from None
+        if self.is_go:
+            return render_go_template(template, parameters, self.budget)
+        self.budget.spend_on(parameters)
+        flat = dict(_flatten(parameters))
+
+        def look_up(match: re.Match[str]) -> str:
+            value = flat.get(match[1].strip(), match[0])
+            self.budget.spend(len(value))
+            return value
+
+        return _PLACEHOLDER.sub(look_up, template)
+
+    def _load(self, raw: bytes, empty: Json) -> Json:
+        value = load_single_or_none(raw, Limits()) if raw.strip() else empty
+        self.budget.spend(len(raw))
+        self.budget.spend_on(value)
+        return value
 
     def _from_list(self, fields: Object) -> Iterator[Object]:
-        more = load_single_or_none((text(fields.get("elementsYaml")) or "[]").encode(), Limits())
+        more = self._load(text(fields.get("elementsYaml")).encode(), [])
         if not isinstance(more, list):
             raise NotGenerated("its elementsYaml is not a list")
         return map(mapping, [*sequence(fields.get("elements")), *more])
@@ -133,15 +151,16 @@ class _Generation:
 
     def _find_paths(self, fields: Object) -> Iterator[tuple[str, str, Object]]:
         """Yield the folder, the file name and the parameters in the file."""
+        patterns = sequence(fields.get("directories") or fields.get("files"))
+        self.budget.spend(len(self._files) * len(patterns))
         if fields.get("directories"):
-            for folder in sorted({str(path) for file in self._files for path in PurePosixPath(file).parents}):
+            for folder in self._folders:
                 if "/." not in f"/{folder}" and _is_listed(folder, fields["directories"], any_depth=False):
                     yield folder, "", {}
             return
         for file in self._files:
             if _is_listed(file, fields.get("files"), any_depth=True):
-                raw = self.tree.read(self.commit, file) or b""
-                content = load_single_or_none(raw if raw.strip() else b"{}", Limits())
+                content = self._load(self.tree.read(self.commit, file) or b"", {})
                 if not isinstance(content, dict | list):
                     raise NotGenerated(f"its git generator reads {file!r}, which holds no parameters")
                 for entry in content if isinstance(content, list) else [content]:
@@ -161,15 +180,24 @@ class _Generation:
     def _files(self) -> list[str]:
         return [entry.path for entry in self.tree.walk(self.commit)]
 
+    @cached_property
+    def _folders(self) -> list[str]:
+        return sorted({str(path) for file in self._files for path in PurePosixPath(file).parents})
+
 
 def _kind_of(generator: Object) -> str:
     return next((key for key in generator if key != "selector"), "")
 
 
-def _without_empty(template: Json) -> Object:
-    """The empty fields of a generator's template override nothing."""
-    fields = mapping(template).items()
-    return {key: _without_empty(part) if isinstance(part, dict) else part for key, part in fields if part}
+def _override(template: Json, own: Json) -> Object:
+    """Apply a generator's template. Its empty fields override nothing, and its values are not merged."""
+    merged = dict(mapping(template))
+    for key, part in mapping(own).items():
+        if isinstance(part, dict):
+            merged[key] = part if key == "valuesObject" else _override(merged.get(key), part)
+        elif part:
+            merged[key] = part
+    return merged
 
 
 def _is_listed(path: str, entries: Json, *, any_depth: bool) -> bool:

@@ -9,10 +9,9 @@ from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.semantics.budget import Budget
 
 _WORD = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|:=|[()|,=]|[^\s()|,=:]+|\S')
-_MAX_WORK = 1 << 20
-"""Bounds the steps and characters of one template, since nested loops and calls multiply them."""
 
 
 def normalize_name(name: str) -> str:
@@ -32,13 +31,19 @@ def _index(value: Json, *keys: str | int) -> Json:
 
 
 def _replace(old: str, new: str, value: str) -> str:
-    if value.count(old) * len(new) > _MAX_WORK:
-        raise ValueError("the result is too large")
+    Budget().spend(value.count(old) * len(new))  # before the result takes any memory
     return value.replace(old, new)
 
 
 def _indent_on_new_line(width: int, value: str) -> str:
-    return _replace("\n", "\n" + " " * min(width, _MAX_WORK), "\n" + value)
+    Budget().spend(width)
+    return _replace("\n", "\n" + " " * width, "\n" + value)
+
+
+def _print(*values: Json) -> str:
+    if not all(isinstance(value, str) for value in values):
+        raise ValueError("print is supported only for strings")
+    return "".join(map(str, values))
 
 
 _FUNCTIONS: dict[str, Callable[..., Json]] = {
@@ -50,6 +55,9 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "default": lambda fallback, value: value or fallback,
     "dig": lambda *path: path[-2] if at(path[-1], *path[:-2]) is None else at(path[-1], *path[:-2]),
     "hasKey": lambda value, key: key in value,
+    "has": lambda member, values: member in values,
+    "list": lambda *values: [*values],
+    "print": _print,
     "index": _index,
     "print": lambda *texts: "".join(texts),
     "base": posixpath.basename,
@@ -64,6 +72,8 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "indent": lambda width, value: _indent_on_new_line(width, value)[1:],
     "nindent": _indent_on_new_line,
 }
+_LOOKUPS = [_FUNCTIONS[name] for name in ("index", "dig", "hasKey")]
+"""Their work does not grow with the size of the mapping."""
 
 
 @dataclass
@@ -73,12 +83,14 @@ class _Action:
     otherwise: list["str | _Action"] = field(default_factory=list)
 
 
-def render_go_template(template: str, parameters: Object) -> str:
+def render_go_template(template: str, parameters: Object, budget: Budget | None = None) -> str:
     """Raises ValueError."""
     root = _Action([])
+    budget = budget or Budget()
+    budget.spend(len(template), steps=template.count("{{") + template.count(" "))
     try:
         _parse(_split(template), root)
-        return "".join(_Renderer().render(root.body, ChainMap({"$": parameters, "": parameters})))
+        return "".join(_Renderer(budget).render(root.body, ChainMap({"$": parameters, "": parameters})))
     except (TypeError, LookupError, AttributeError, RecursionError):
         raise ValueError("an action is malformed") from None
 
@@ -121,15 +133,16 @@ def _parse(parts: Iterator[str | list[str]], block: _Action) -> _Action:
     return block
 
 
+@dataclass(frozen=True)
 class _Renderer:
     """In a scope, the dot is the variable with the empty name."""
 
-    work = 0
+    budget: Budget
 
     def render(self, nodes: list[str | _Action], scope: ChainMap[str, Json]) -> Iterator[str]:
         for node in nodes:
             if isinstance(node, str):
-                self._count(node)
+                self.budget.spend(len(node))
                 yield node
                 continue
             match node.words:
@@ -153,6 +166,7 @@ class _Renderer:
         if not isinstance(values, dict | list):
             raise ValueError("range needs a list or a mapping")
         for key, value in sorted(values.items()) if isinstance(values, dict) else enumerate(values):
+            self.budget.spend()
             variables: Object = dict(zip(reversed(words[:start:2]), (value, key), strict=False))
             yield from self.render(node.body, scope.new_child({**variables, "": value}))
         yield from self.render([] if values else node.otherwise, scope.new_child())
@@ -162,6 +176,7 @@ class _Renderer:
         function = None
         values: list[Json] = []
         while (word := next(words, ")")) not in ("|", ")"):
+            self.budget.spend(len(word), steps=0)
             if word == "(":
                 values.append(self._evaluate(words, scope))
             elif word in _FUNCTIONS and not function and not values:
@@ -173,11 +188,12 @@ class _Renderer:
                 values.append(word[1:-1] if word[0] == "`" else json.loads(word))
             else:
                 raise ValueError(f"{word!r} is not supported")
-        value = (function or (lambda only: only))(*values, *piped)
-        self._count(value)
+        arguments = [*values, *piped]
+        for argument in arguments:
+            if function in _LOOKUPS or not function:
+                self.budget.spend(len(argument) if isinstance(argument, str) else 0)
+            else:
+                self.budget.spend_on(argument)
+        value = (function or (lambda only: only))(*arguments)
+        self.budget.spend(len(value) if function and isinstance(value, str) else 0)
         return self._evaluate(words, scope, value) if word == "|" else value
-
-    def _count(self, value: Json) -> None:
-        self.work += 1 + (len(value) if isinstance(value, str) else 0)
-        if self.work > _MAX_WORK:
-            raise ValueError("the result is too large")

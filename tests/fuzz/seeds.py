@@ -52,6 +52,17 @@ POLICY = {
 WORKER = {"revision": "r0123456789", "role": "worker", "url": "http://10.0.0.7:8000", "ttlSeconds": 5}
 REVISION_STATUS = {"workers": {"worker": {"registered": 1, "routable": 1}}, "inFlight": 0}
 STATUS = {"policyVersion": "7", "ready": True, "revisions": {"r0123456789": REVISION_STATUS}}
+GENERATORS = [
+    {"list": {"elements": [{"site": "east"}], "elementsYaml": "[{site: west}]"}},
+    {"git": {"files": [{"path": "apps/*/app.yaml"}], "values": {"at": "{{.site}}"}, "pathParamPrefix": "p"}},
+    {"git": {"directories": [{"path": "apps/*"}], "template": {"spec": {"project": "b"}}}},
+]
+SELECTOR = {"matchLabels": {"site": "east"}, "matchExpressions": [{"key": "a", "operator": "NotIn"}]}
+APPLICATION_SET = {
+    "generators": [{"matrix": {"generators": GENERATORS[:2]}, "selector": SELECTOR}, GENERATORS[2]],
+    "template": {"metadata": {"name": "{{.site}}"}, "spec": {"project": "a"}},
+    "templatePatch": "spec: {project: '{{.site}}'}",
+}
 PUSH_EVENT = b'{"ref": "refs/heads/main"}'
 
 
@@ -75,4 +86,13 @@ def seeds() -> dict[str, list[bytes]]:
             f"{code}\n{head}\n\n{json.dumps(value)}".encode() for code, head, value in FORGE_RESPONSES
         ],
         "routers": [json.dumps(message).encode() for message in (POLICY, WORKER, STATUS)],
+        "variables": [b"a-b\n${A} $${A} ${B:=${A}} ${A:1:2} ${A//-/.} ${A^^} ${EMPTY:-x} ${SECRET}"],
+        "templates": [
+            b"{{ range $i, $n := .sizes }}{{- if eq $n 2 }}{{ $i }}{{ else }}{{ $.name }}{{ end }}{{ end }}",
+            b'{{ $m := .model }}{{ with $m }}{{ toYaml . | nindent 2 }}{{ end }}{{ dig "a" "b" . | lower }}',
+            b'{{ has (print .name "-") (list "a") }}{{ index .sizes 1 }}{{ .model.id | replace "/" "-" }}',
+        ],
+        "generators": [
+            json.dumps({"spec": APPLICATION_SET | {"goTemplate": is_go}}).encode() for is_go in (True, False)
+        ],
     }

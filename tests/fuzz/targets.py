@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, fields, is_dataclass
 from functools import cache
+from types import SimpleNamespace
 from typing import Any
 
 from requests.structures import CaseInsensitiveDict
@@ -40,9 +41,13 @@ from gitops_rollout.rollout.state.rollout_file import (
 )
 from gitops_rollout.router.reference.policy import RoutingPolicy
 from gitops_rollout.router.reference.registration import read_registration
+from gitops_rollout.semantics.budget import TooLarge
+from gitops_rollout.semantics.flux_variables import Variables
 from gitops_rollout.semantics.quantity import quantity_to_decimal, quantity_to_nano
 from gitops_rollout.service.http.webhooks import Webhooks
+from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
+from gitops_rollout.source.go_template import render_go_template
 from gitops_rollout.source.items import ItemCategory
 from tests.fuzz.seeds import seeds
 from tests.project.checkout import ROOT
@@ -199,6 +204,35 @@ def routers(raw: bytes) -> None:
             assert RouterStatus.from_json(status.to_json()).version == status.version
 
 
+def variables(raw: bytes) -> None:
+    """The first line is the value of a variable, and the rest is substituted."""
+    value, _, content = raw.decode(errors="replace").partition("\n")
+    with suppress(TooLarge):
+        substituted, _ = Variables({"A": value, "EMPTY": "", "SECRET": None}).substitute(content)
+        assert len(substituted) < 2**26
+
+
+def templates(raw: bytes) -> None:
+    with suppress(ValueError):
+        parameters: Object = {"name": "chat", "sizes": [1, 2, 3], "model": {"id": "a/b", "big": True}}
+        assert len(render_go_template(raw.decode(errors="replace"), parameters)) < 2**26
+
+
+class _SmallTree:
+    def walk(self, _: str) -> list[SimpleNamespace]:
+        return [SimpleNamespace(path=f"apps/{name}/app.yaml") for name in ("chat", "embed")]
+
+    def read(self, *_: str) -> bytes:
+        return b"model: {size: 8}"
+
+
+def generators(raw: bytes) -> None:
+    tree: Any = _SmallTree()
+    with suppress(Unreadable, NotGenerated):
+        for document in load(raw, LIMITS):
+            generate_applications(mapping(document.value), tree, "main", "https://git.example/ours")
+
+
 VERSIONS = ROOT / "tests/golden/worked-example"
 
 TARGETS: Mapping[str, Callable[[bytes], None]] = {
@@ -209,4 +243,7 @@ TARGETS: Mapping[str, Callable[[bytes], None]] = {
     "webhooks": webhooks,
     "forges": forges,
     "routers": routers,
+    "variables": variables,
+    "templates": templates,
+    "generators": generators,
 }

@@ -50,10 +50,54 @@ def test_generators_name_their_applications(generate, generator, name, expected)
     assert [value["metadata"]["name"] for value in generate(generator, name)] == expected
 
 
+def test_generator_replaces_the_values_of_the_template(generate):
+    def with_values(**values):
+        return {"spec": {"project": "a", "source": {"helm": {"valuesObject": values}}}}
+
+    generator = {"list": {"elements": [{}], "template": with_values(cache=False)}}
+    (application,) = generate(yaml.safe_dump(generator), "", template=with_values(cache=True, size=2))
+    assert application["spec"] == with_values(cache=False)["spec"]
+
+
+MANY = yaml.safe_dump({"list": {"elements": [{"n": str(number)} for number in range(95)]}})
+SQUARE = yaml.safe_dump({"matrix": {"generators": [yaml.safe_load(MANY), yaml.safe_load(MANY)]}})
+LONG = yaml.safe_dump({"list": {"elements": [{"text": "x" * 100_000, "all": [*range(1000)]}]}})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("generator", "name"),
+    [
+        (SQUARE, "{{ .n | indent 500000 }}"),
+        (SQUARE, "x" * 100_000),
+        (LONG, "{{text}}" * 20_000),
+        (LONG, "{{ range .all }}{{ range $.all }}{{ range $.all }}{{ end }}{{ end }}{{ end }}"),
+        (LONG, "{{ $a := list .text }}" + "{{ $a = list $a $a }}" * 60 + "{{ toJson $a }}"),
+    ],
+    ids=["results", "literal", "placeholders", "loops", "doubling"],
+)
+def test_small_pieces_that_multiply_are_refused(generate, generator, name):
+    with pytest.raises(NotGenerated, match="too large"):
+        generate(generator, name)
+
+
+@pytest.mark.slow
+def test_a_thousand_ordinary_applications_are_generated(generate):
+    elements = [{"name": f"model-{number}", "size": "8", "team": "ai"} for number in range(1000)]
+    values = {f"key{number}": "{{ .size }}" if number < 10 else "plain" for number in range(60)}
+    template = {"metadata": {"name": "{{ .name }}"}, "spec": {"source": {"helm": {"valuesObject": values}}}}
+    assert len(generate(yaml.safe_dump({"list": {"elements": elements}}), " .", template=template)) == 1000
+
+
 def test_template_patch_is_applied(generate):
-    east, west = generate(SITES, "{{ .site }}", templatePatch="{{ if .spare }}spec: {project: b}{{ end }}")
+    east, west = generate(SITES, "{{ .site }}", templatePatch="{{ if .spare }}spec: {info: []}{{ end }}")
     assert east == {"kind": "Application", "metadata": {"name": "east", "namespace": "cd"}}
-    assert west["spec"] == {"project": "b"}
+    assert west["spec"] == {"info": []}
+
+
+def test_template_patch_cannot_change_the_project(generate):
+    fields = {"template": {"spec": {"project": "a"}}, "templatePatch": "spec: {project: b}"}
+    assert [value["spec"] for value in generate(SITES, "", **fields)] == [{"project": "a"}] * 2
 
 
 @pytest.mark.parametrize(
@@ -77,6 +121,7 @@ def test_unknown_input_is_refused_with_a_reason(generate, generator, name, reaso
     [
         ("{{ range $k, $v := .map }} {{- $k }}={{ $v | quote }};{{ end }}", 'a="1";b="2";'),
         ('{{ if hasKey . "x" }}1{{ else if and .map (not .x) }}2{{ else }}3{{ end }}!', "2!"),
+        ('{{ has (print "a" "b") (list "c" "ab") }} {{ has "a" (list "ab") }}', "true false"),
         ("{{ $v := 0 -}} {{ with .map }}{{ $v = .b }}{{ end }}{{ $v }}{{/* note */}}", "2"),
         ('{{ .x | default "d" }}{{ dig "map" "a" 7 . }}{{ .map | toYaml | nindent 1 }}', "d1\n a: 1\n b: 2"),
     ],

@@ -41,6 +41,7 @@ def read(repo, manifests, post_build=POST_BUILD, tag="one", **files):
     [
         ("${A} $A $${A} $$", "a-b-c $A ${A} $", []),
         ("${NONE:=x} ${EMPTY:-y} ${A:=z} ${NONE:=${A}}", "x y a-b-c a-b-c", []),
+        ("${A:=${B:=${C:=x}}} ${B:=${C:=${A}}}", "a-b-c a-b-c", []),
         ("${A:2} ${A:2:1} ${A/-/.} ${A//-/.} ${A^^}", "b-c b a.b-c a.b.c A-B-C", []),
         ("${SECRET:=x} $${A} ${PRICE}", "${SECRET:=x} $${A} $${5}", ["SECRET"]),
         ("${NONE} ${A%-*}", "${NONE} ${A%-*}", ["A", "NONE"]),
@@ -49,6 +50,23 @@ def read(repo, manifests, post_build=POST_BUILD, tag="one", **files):
 def test_expressions(written, expected, remaining):
     variables = Variables({"A": "a-b-c\n", "EMPTY": "", "SECRET": None, "PRICE": "${5}"})
     assert variables.substitute(written) == (expected, remaining)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("uses", "documents"),
+    [("${TEXT}" * 20_000, 1), ("${TEXT}", 200), ("${TEXT//x/" + "y" * 50_000 + "}", 1)],
+    ids=["uses", "documents", "replacement"],
+)
+def test_variables_of_a_build_share_one_limit(repo, uses, documents):
+    manifests = (document("v1", "ConfigMap", f"m{number}", data={"a": uses}) for number in range(documents))
+    (problem,) = read(repo, "".join(manifests), {"substitute": {"TEXT": "x" * 200_000}}).problems
+    assert (problem.code, "too large" in problem.message) == ("LIMIT", True)
+
+
+@pytest.mark.slow
+def test_unclosed_variables_take_linear_time():
+    assert Variables({}).substitute("${a" * 300_000) == ("${a" * 300_000, [])
 
 
 def test_workload_follows_the_config_map_in_git(repo):

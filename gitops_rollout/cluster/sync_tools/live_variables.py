@@ -17,6 +17,7 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.passthrough.post_build import merge_post_builds
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.ports import Cluster
+from gitops_rollout.semantics.budget import TooLarge
 from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt
 
 
@@ -30,7 +31,10 @@ class LiveVariables:
     def substitute(self, manifest: Object) -> Object:
         if not self._kustomizations or is_exempt(manifest) or not has_expressions(manifest):
             return manifest
-        content, _ = self._variables.substitute(emit(manifest))
+        try:
+            content, _ = self._variables.substitute(emit(manifest))
+        except TooLarge:  # the object then differs from the live one
+            return manifest
         return mapping(load_single_or_none(content.encode())) or manifest
 
     def mask(self, message: str) -> str:

@@ -14,6 +14,7 @@ from gitops_rollout.api.validation import validation_problems
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Document, Limits
 from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.semantics.budget import TooLarge
 from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt, mark_for_flux
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, load_values
@@ -76,10 +77,15 @@ def substitute_document(document: Document, file: str, variables: Variables, lim
         or value.get("apiVersion") == API_VERSION
     ):
         return document
-    content, remaining = variables.substitute(emit(value))
+    try:
+        content, remaining = variables.substitute(emit(value))
+    except TooLarge as error:
+        raise NotBuilt("LIMIT", f"the variables of {file} cannot be substituted: {error}") from None
     result = mapping(load_single_or_none(content.encode(), limits))
     if not result:
-        raise post_build_error(f"with these variables, a {value.get('kind')} in {file} is not valid YAML")
+        raise post_build_error(
+            f"with these variables, a {value.get('kind')} in {file} is too large or not valid YAML"
+        )
     result = mark_for_flux(result, remaining)
     return replace(document, value=result, raw=emit(result).encode())
 
