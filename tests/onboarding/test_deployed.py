@@ -414,3 +414,38 @@ def test_diff_warns_of_an_edit_to_a_replaced_sync_object(user):
     ):
         user.has({"apps/ai/chat/ks.yaml": edited})
         assert ("commonMetadata of Kustomization/chat" in user("diff", "HEAD~1", "HEAD").err) == warns
+
+
+SCALE = document("apps/v1", "Deployment", "chat", {"replicas": 2})
+SCALE_WEB = SCALE.replace("chat", "web")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "patches",
+    [
+        {"patches": [{"path": "web-only.yaml"}]},
+        {"patches": [{"path": "both.yaml"}]},
+        {"patches": [{"patch": SCALE + SCALE_WEB}]},
+        {"patchesStrategicMerge": ["both.yaml"]},
+    ],
+    ids=["others", "mixed", "inline", "deprecated"],
+)
+def test_each_document_of_a_patch_goes_with_its_own_object(user, patches):
+    user.has(
+        {
+            "cluster/apps.yaml": flux("apps", "apps"),
+            "apps/kustomization.yaml": yaml.safe_dump({"resources": ["chat", "web.yaml"], **patches}),
+            "apps/chat/kustomization.yaml": "resources: [all.yaml]",
+            "apps/chat/all.yaml": server(),
+            "apps/web.yaml": WEB + server("blog", image="nginx"),
+            "apps/web-only.yaml": SCALE_WEB + SCALE.replace("chat", "blog"),
+            "apps/both.yaml": SCALE_WEB + SCALE,
+        }
+    )
+    before = build("apps")
+    assert not user.init("--commit")["leftOut"]
+    user.git("apply", "--index", "rollout-overlays/apps.patch.txt")
+    ((_, chat),) = publish(user).items()
+    assert chat["spec"]["replicas"] == before["Deployment", "chat"]["spec"]["replicas"]
+    assert build("apps") == {key: value for key, value in before.items() if key[1] != "chat"}

@@ -28,6 +28,7 @@ from gitops_rollout.source.sync_overlays import add_edits, translate_edits
 from gitops_rollout.source.workload_mentions import read_manifest_like
 
 _SEPARATOR = re.compile(r"^(?=---\s)", re.MULTILINE)
+_KIND = re.compile(r"^[^#\n]*\bkind\b", re.MULTILINE)
 
 
 class Built(NamedTuple):
@@ -183,13 +184,31 @@ class Builder:
             if resolve_path(folder, text(name)) in parsed.resource_paths
         ]
         # Without a target, a patch fails if its object is missing.
-        value["patches"] = [self.with_target(patch, folder) for patch in sequence(value.get("patches"))]
+        patches = (
+            part for patch in sequence(value.get("patches")) for part in self._split_patch(patch, folder)
+        )
+        value["patches"] = [self.with_target(patch, folder) for patch in patches]
         return value
+
+    def _split_patch(self, patch: Json, folder: str) -> list[Json]:
+        """Return a kustomization's patch as it is, or an inline patch for each of its several documents."""
+        parts = [part for part in _SEPARATOR.split(self._read_patch(patch, folder)) if _KIND.search(part)]
+        if len(parts) <= 1 or at(patch, "target"):
+            return [patch]
+        rest = {name: value for name, value in mapping(patch).items() if name != "path"}
+        return [part if isinstance(patch, str) else {**rest, "patch": part} for part in parts]
+
+    def _find_patch_file(self, patch: Json, folder: str) -> str:
+        path = resolve_path(folder, text(at(patch, "path") or patch)) or ""
+        return path if path in self.contents else ""
+
+    def _read_patch(self, patch: Json, folder: str) -> str:
+        file = self._find_patch_file(patch, folder)
+        return self.read_text(file) if file else text(at(patch, "patch") or patch)
 
     def with_target(self, patch: Json, folder: str) -> Object:
         """Return a kustomization's patch with the target that it has, or that its content implies."""
-        path = resolve_path(folder, text(at(patch, "path") or patch))
-        body = self.contents.get(path or "") or text(at(patch, "patch") or patch).encode()
+        body = self._read_patch(patch, folder).encode()
         key = key_of(mapping(load_single_or_none(body, self._parser.limits)))
         implied: Object = {"target": {"kind": key.kind, "name": key.name}} if key.kind else {}
         return implied | mapping(patch)

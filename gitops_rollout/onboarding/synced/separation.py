@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 import yaml
 
-from gitops_rollout.api.json_values import Json, Object, at, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
@@ -142,9 +142,12 @@ class Separation:
         patches = [
             patch for name in _PATCH_FIELDS for patch in sequence(fields.get(name)) if not at(patch, "target")
         ]
-        removed = [*(names[path] for path in lost), *generators, *patches, *sequence(fields.get("replicas"))]
-        if removed:
-            self.remainders[file] = _remove_entries(builder.read_text(file), written, removed)
+        removed = [*(names[path] for path in lost), *generators, *sequence(fields.get("replicas"))]
+        remaining, emptied = self._remove_documents(folder, patches)
+        removed += emptied
+        if removed or remaining != written:
+            content = builder.read_text(file) if remaining == written else emit(remaining, sort=False)
+            self.remainders[file] = _remove_entries(content, remaining, removed)
         if not fields and not any(path in self.new_files for path in resources):
             return resources
         content = emit({"resources": relative_paths(resources, home), **fields}, sort=False)
@@ -156,6 +159,27 @@ class Separation:
                 self.new_files[path] = builder.read_text(self.moved[-1])
         return [home]
 
+    def _remove_documents(self, folder: str, taken: list[Json]) -> tuple[Object, list[Json]]:
+        """Take documents out of patches with several. Return the kustomization, and its emptied entries."""
+        builder = self.builder
+        kustomization = builder.kustomizations[folder].value
+        emptied = []
+        for name in _PATCH_FIELDS:
+            for index, patch in enumerate(sequence(kustomization.get(name))):
+                parts = builder._split_patch(patch, folder)
+                staying = [builder._read_patch(part, folder) for part in parts if part not in taken]
+                if len(staying) == len(parts):
+                    continue
+                rest = "".join(staying)
+                if not staying:
+                    emptied.append(patch)
+                elif file := builder._find_patch_file(patch, folder):
+                    self.remainders[file] = rest
+                else:
+                    place = (name, index) if isinstance(patch, str) else (name, index, "patch")
+                    kustomization = with_at(kustomization, place, rest)
+        return kustomization, emptied
+
     def _select_fields(self, folder: str, home: str) -> Iterator[tuple[str, Json]]:
         """Yield the fields of a shared kustomization, with only the entries for the taken objects."""
         written = self.builder.kustomizations[folder].value
@@ -166,9 +190,10 @@ class Separation:
             return _has_target([self.builder.with_target(patch, folder)], scope)
 
         yield from ((name, written.get(name)) for name in _FOR_ALL_OBJECTS)
-        yield from (
-            (name, list(filter(concerns_taken, sequence(written.get(name))))) for name in _PATCH_FIELDS
-        )
+        for name in _PATCH_FIELDS:
+            patches = sequence(written.get(name))
+            parts = (part for patch in patches for part in self.builder._split_patch(patch, folder))
+            yield name, list(filter(concerns_taken, parts))
         images = sequence(written.get("images"))
         yield "images", [image for image in images if _has_image([at(image, "newName") or image], scope)]
         yield "replicas", [entry for entry in sequence(written.get("replicas")) if at(entry, "name") in names]
