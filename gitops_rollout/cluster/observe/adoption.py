@@ -13,6 +13,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.cluster.observe.fields.managers import managers_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.legacy import LegacyRevision, read_legacy_revision
@@ -58,8 +59,13 @@ def inspect_running_workload(
         read_legacy_revision(kind, spec.key, revision, spec.text, uid)
         for revision in (controller_revisions if isinstance(controller_revisions, tuple) else ())
     ]
+    # A hand-over leaves the old tool's fields without an owner.
+    is_unowned = bool(at(live, "metadata", "managedFields")) and not managers_of(live, ("spec", "replicas"))
     return LiveWorkload(
-        spec, uid, tuple(revision for revision in revisions if isinstance(revision, LegacyRevision))
+        spec,
+        uid,
+        tuple(revision for revision in revisions if isinstance(revision, LegacyRevision)),
+        _keeps_count=is_unowned or bool(_scaler(live)),
     )
 
 

@@ -260,6 +260,8 @@ class LiveWorkload:
     """The live ConfigMaps that `spec` names, if the pipeline versions them. Unreadable ones are left out."""
     pod_labels: Mapping[str, str] = field(default_factory=dict)
     """Our labels that its pods have kept since it opted out. Removing them would restart it."""
+    _keeps_count: bool = False
+    """Whether its replica count outlasts a sync without one, because no applier owns that field alone."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,6 +24,7 @@ from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
+from gitops_rollout.rollout.state.inputs import LiveWorkload
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.planned_counts import PlannedCount
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
@@ -47,6 +48,19 @@ def controls_with_retained_counts(
         retained = {name: count for name, count in counts.items() if count != DEFAULT_REPLICAS}
         return kind.with_counts(kind.without_replicas(controls), retained)
     return kind.with_counts(controls, retained_counts(kind, controls, counts))
+
+
+def _first_controls(kind: Kind, policy: Policy, controls: Object, live: LiveWorkload | None) -> Object:
+    """Return the controls to publish first. Where the cluster decides, Git's count would scale what runs."""
+    retained = controls
+    if (
+        live is not None
+        and live.spec is not None
+        and leaves_all_counts(kind, policy)
+        and kind.written_counts(controls)
+    ):
+        retained = kind.without_replicas(controls) if live._keeps_count else live.spec.controls
+    return controls_with_retained_counts(kind, policy, controls, retained)
 
 
 def leaves_all_counts(kind: Kind, policy: Policy) -> bool:
