@@ -10,14 +10,21 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
-from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
+from gitops_rollout.cluster.observe.adoption import _scaler
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
 from gitops_rollout.onboarding.extend_settings import add_folders, allow_repositories
 from gitops_rollout.onboarding.left_out import PASSES_THROUGH, find_other_servers, find_unread_workloads
 from gitops_rollout.onboarding.live_metrics import ask_prometheus
-from gitops_rollout.onboarding.policies import Placement, choose_policies, place_policies, read_as_workloads
+from gitops_rollout.onboarding.policies import (
+    Placement,
+    _with_folder,
+    choose_policies,
+    place_policies,
+    read_as_workloads,
+)
 from gitops_rollout.onboarding.proposal import canary, layout
 from gitops_rollout.onboarding.proposal.capacity import fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
@@ -39,10 +46,10 @@ from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.passthrough.sync_review import SyncReview, find_destination, list_carried
+from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, find_destination, list_carried
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
+from gitops_rollout.source.lint.manifests.sync_fields import _MANUAL_FIELDS, DESTINATION_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.model_servers import list_servers
 from gitops_rollout.source.parsed_source import Source
@@ -65,8 +72,20 @@ def parse_pipeline(fields: Object) -> Pipeline:
 def _explain_declined(pipeline: Pipeline, best: canary.Canary, objections: Sequence[str]) -> str:
     """Explain why a server gets no policy. The last objection is to the option that asks for the least."""
     if best.is_autoscaled and not pipeline.observes:
-        return "it is autoscaled, so its steps need the live replica count; run init with --context"
+        return (
+            "it is scaled in the cluster, so its steps need the live replica count; run init with --context"
+        )
     return objections[-1]
+
+
+def _is_scaled_in_cluster(review: SyncReview, cluster: ClusterFacts, key: WorkloadKey) -> bool:
+    """Return whether a sync object ignores a workload's count, or somebody has scaled it to another."""
+    kind = review.source.kinds[key.kind]
+    written = kind.counts(review.source.specs[key].controls)
+    live = cluster.workloads.get(key, {})
+    running = kind.observed.read(live) if _scaler(live) else None
+    differs = running is not None and kind.counts(running.controls) != written
+    return WHOLE in written and (differs or review._is_count_ignored(key))
 
 
 @dataclass
@@ -96,6 +115,7 @@ class _Planner:
     """The cluster that the service will run in."""
     followed: frozenset[str] = frozenset()
     """The pipelines that `after` names."""
+    manual_syncs: dict[str, list[SyncHold]] = field(default_factory=dict)
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -160,6 +180,7 @@ class _Planner:
             left_out=tuple(dict.fromkeys(self.left_out)),
             probed_ports=self.probed_ports,
             unlabelled=tuple(name for name, found in labels.items() if not found),
+            _manual_syncs=self.manual_syncs,
         )
 
     def _explain_spare_gpus(self) -> None:
@@ -308,7 +329,11 @@ class _Planner:
     def _explain_hand_over(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for transfer in review.transfers:
             title = f"{transfer.owner['kind']}/{name_of(transfer.owner)}"
-            self.notes.to_do += [f"Before `adopt --take`: {hold}" for hold in review.find_holds(transfer)]
+            for hold in review.find_holds(transfer):
+                if hold.field in _MANUAL_FIELDS:
+                    self.manual_syncs.setdefault(review.pipeline.name, []).append(hold)
+                else:
+                    self.notes.to_do.append(f"Before `adopt --take`: {hold}")
             if transfer.is_shared:
                 self.notes.found.append(
                     f"{title} keeps its other objects. `adopt` prints the steps for that."
@@ -402,6 +427,13 @@ class _Planner:
         """Read the source with its model servers as workloads. Also return those that lack a policy."""
         source = files.read(pipeline)
         self.problems += source.problems
+        if foreign := sorted(
+            {problem.file for problem in source.problems if problem.code == "NOT_AN_OBJECT"}
+        ):
+            self.notes.to_do.append(
+                f"Passes refuse {first_few(foreign)}. Keep the manifests in a folder of their own, and name "
+                "it in source.paths."
+            )
         servers = [server for server in list_servers(source) if not server.obstacle]
         if not servers:
             return source, []
@@ -431,14 +463,7 @@ class _Planner:
         source, servers = self._name_servers(files, pipeline)
         live = {key_of(value): value for value in (*self.syncers, *cluster.objects)}
         sync_folders = SyncFolders(files.tree, files.commit, pipeline.source.url, list(live.values()))
-        self._explain_hand_over(review_repository(sync_folders, pipeline, source), cluster)
-        if foreign := sorted(
-            {problem.file for problem in source.problems if problem.code == "NOT_AN_OBJECT"}
-        ):
-            self.notes.to_do.append(
-                f"Passes refuse {first_few(foreign)}. Keep the manifests in a folder of their own, and name "
-                "it in source.paths."
-            )
+        review = review_repository(sync_folders, pipeline, source)
         self.managed |= {*source.specs, *source.refused}
         self.model_routes |= source.passthrough.router_objects.routes.keys()
         where = (
@@ -455,6 +480,7 @@ class _Planner:
             for port in canary.list_probed_ports(source, key, pipeline.default_policy)
         }
         if not self.request.proposes_policies:
+            self._explain_hand_over(review, cluster)
             return fields
         finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
         unproposed = [
@@ -469,6 +495,7 @@ class _Planner:
             ask_prometheus(pipeline.metrics, source, cluster, unproposed),
             is_remote=self._is_remote(fields),
             is_ordered="after" in fields or pipeline.name in self.followed,
+            _scaled=[key for key in unproposed if _is_scaled_in_cluster(review, cluster, key)],
         )
         options = {
             key: [
@@ -483,12 +510,7 @@ class _Planner:
             ]
             for key in unproposed
         }
-        self._check_gate_options(pipeline)
-        if self.request.approves_once and len(options) < len(source.specs):
-            self.notes.to_do.append(
-                "--approve-once changes no existing policy. Write `proof: Cluster` and `gate: Once` in "
-                f"those of pipeline {pipeline.name}."
-            )
+        self._check_gate_options(pipeline, keeps_policies=len(options) < len(source.specs))
         placement = place_policies(files, pipeline, {key: source.specs.file(key) for key in options})
         chosen = choose_policies(files, pipeline, cluster, placement, options)
         declined = [key for key in servers if not chosen[key][0].needs_policy]
@@ -507,6 +529,11 @@ class _Planner:
         fields = self._with_gate_group(fields, [source.specs[key] for key in chosen])
         added = placement.render([best for best, _ in chosen.values()])
         self.files = files.with_files(added)
+        # The policies decide which of the old owners' settings still matter.
+        proposed = (
+            self.files.read(_with_folder(pipeline, placement)) if added and review.transfers else source
+        )
+        self._explain_hand_over(replace(review, source=proposed), cluster)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
 
     def _describe_choice(
@@ -542,7 +569,7 @@ class _Planner:
         )
         return {**fields, "gateGroup": True}
 
-    def _check_gate_options(self, pipeline: Pipeline) -> None:
+    def _check_gate_options(self, pipeline: Pipeline, *, keeps_policies: bool) -> None:
         flags = {"--automatic": self.request.automatic, "--approve-once": self.request.approves_once}
         for flag, is_set in flags.items():
             if is_set and not pipeline.observes:
@@ -551,6 +578,11 @@ class _Planner:
             self.notes.to_do.append(
                 f"Pipeline {pipeline.name} has no Prometheus, so errors and latency stop none of its "
                 f"automatic rollouts. Add --prometheus {pipeline.name}=URL."
+            )
+        if self.request.approves_once and keeps_policies:
+            self.notes.to_do.append(
+                "--approve-once changes no existing policy. Write `proof: Cluster` and `gate: Once` in "
+                f"those of pipeline {pipeline.name}."
             )
 
     def _with_folder(self, fields: Object, folder: str) -> Object:

@@ -11,10 +11,11 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.api.workload import Spec
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.passthrough.dependencies import Dependencies
 from gitops_rollout.passthrough.post_build import check_variables
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, key_of
@@ -22,6 +23,7 @@ from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.semantics.flux_variables import has_expressions
+from gitops_rollout.source.lint.manifests.ignore_rules import _ignores_replicas
 from gitops_rollout.source.lint.manifests.sync_fields import (
     _RENDERED_FIELDS,
     DESTINATION_FIELDS,
@@ -98,7 +100,7 @@ class SyncReview:
     def find_holds(self, transfer: Transfer) -> list[SyncHold]:
         owner = transfer.owner
         manifests = [self._manifests[key] for key in sorted(transfer.objects & self._manifests.keys())]
-        scope = Scope(manifests, self.pipeline.source, transfer.is_shared)
+        scope = Scope(manifests, self.pipeline.source, transfer.is_shared, self._scaled)
         reproduced = set(list_reproduced(owner, self.source.overlays))
         holds = [
             SyncHold(key_of(value), field.path, field.rule.remedy)
@@ -149,6 +151,23 @@ class SyncReview:
     @cached_property
     def _manifests(self) -> Mapping[ObjectKey, Object]:
         return _read_source_manifests(self.source)
+
+    @cached_property
+    def _scaled(self) -> list[Object]:
+        return [
+            self._manifests[key_of_workload(spec)]
+            for key, spec in self.source.specs.items()
+            if self.source.policy(key).policy.replicas_from is ReplicasFrom.CLUSTER
+        ]
+
+    def _is_count_ignored(self, workload: WorkloadKey) -> bool:
+        """Return whether an old owner leaves a workload's replicas to an autoscaler or to people."""
+        key = key_of_workload(self.source.specs[workload])
+        owners = [transfer.owner for transfer in self.transfers if key in transfer.objects]
+        owners += [
+            origin.manifest for origin in self.source.rendered_origins.values() if key in origin.objects
+        ]
+        return any(_ignores_replicas(owner, self._manifests[key]) for owner in owners)
 
     @cached_property
     def _index(self) -> ReferenceIndex:

@@ -44,5 +44,7 @@ def argo(name, path, **spec):
 
 
 def holds(proposal):
-    found = re.findall(r"`adopt --take`: \w+/(\S+) -n \S+, (\S+):", "\n".join(proposal["toDo"]))
+    tasks = "\n".join(proposal["toDo"])
+    found = re.findall(r"`adopt --take`: \w+/(\S+) -n \S+, (\S+):", tasks)
+    found += re.findall(r"(?:--accept |,)[A-Z]\w+/([\w-]+):([\w.]*\w)", tasks)
     return {":".join(parts) for parts in found}

@@ -278,6 +278,20 @@ def _confirm_downtime(proposal: Proposal) -> bool:
     )
 
 
+def _settle_manual_syncs(proposal: Proposal, *, may_ask: bool) -> Proposal:
+    """Ask once whether syncs may become automatic. Without a terminal, running the command is the answer."""
+    if not proposal._manual_syncs:
+        return proposal
+    change = proposal._describe_manual_syncs()
+    options = " or".join(map(proposal._accept_option, proposal._manual_syncs))
+    task = f"{change} `adopt --take` agrees to that with{options}."
+    if not (may_ask and sys.stdin.isatty() and sys.stdout.isatty()):
+        return replace(proposal, to_do=(*proposal.to_do, task))
+    if typer.confirm(f"{change}\nAccept that?"):
+        return proposal
+    return replace(proposal, to_do=(*proposal.to_do, task), _manual_syncs={})
+
+
 def _require_workload(proposal: Proposal, form: OutputFormat) -> None:
     """Raise BadSettings if the source has workloads, and the pipelines would have none of them."""
     if proposal.left_out and not proposal.evidence:
@@ -396,6 +410,8 @@ def _write_and_report(
     steps: NextSteps, opened: OpenedSource | None, form: OutputFormat, run: EarlierRun, *, dry_run: bool
 ) -> None:
     """Write the files and print the summary. Without `opened`, the settings exist and are not revised."""
+    may_ask = steps.deployment is not None and form is OutputFormat.TEXT and not dry_run
+    steps = replace(steps, proposal=_settle_manual_syncs(steps.proposal, may_ask=may_ask))
     proposal, checkout, config = steps.proposal, steps.checkout, steps.config
     writes_files, commit = steps.writes_files, steps.is_committed
     folder = checkout.root if checkout else config.parent / PROPOSAL_FOLDER

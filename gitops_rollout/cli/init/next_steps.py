@@ -12,6 +12,7 @@ from gitops_rollout.cli.init.deployment import Deployment
 from gitops_rollout.cli.init.editor_support import SCHEMA_FOLDER
 from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.policies import POLICY_FOLDER
+from gitops_rollout.onboarding.proposal.layout import DEFAULT_PIPELINE
 from gitops_rollout.onboarding.proposal.result import Proposal
 from gitops_rollout.onboarding.repository import Checkout
 from gitops_rollout.pipeline.settings_file import DEFAULT_SETTINGS_FILE
@@ -79,7 +80,9 @@ class NextSteps:
     def _hand_over_lines(self) -> Iterator[str]:
         for pipeline in self._pipelines:
             if at(pipeline, "cluster"):
-                yield f"gitops-rollout adopt --take{self._selection(pipeline)}  # for running workloads"
+                accept = self.proposal._accept_option(text(at(pipeline, "name")) or DEFAULT_PIPELINE)
+                options = self._selection(pipeline) + accept
+                yield f"gitops-rollout adopt --take{options}  # for running workloads"
 
     def _git_lines(self, checkout: Checkout) -> Iterator[str]:
         is_inside = Path.cwd().resolve().is_relative_to(checkout.root.resolve())

@@ -72,6 +72,8 @@ class Capabilities:
     """Whether the service runs in another cluster, and so reaches pods only through the API server."""
     is_ordered: bool = False
     """Whether the pipeline follows another one, or is followed."""
+    _scaled: Collection[WorkloadKey] = ()
+    """The workloads whose count in Git is not meant to be the one that runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,7 +237,8 @@ def _single_step(
     checks, note = _explain_checks(
         kind, spec, declared, capabilities.exported.get(key), rolls_back=rolls_back
     )
-    is_autoscaled = any(_autoscalers(source, finder.cluster, key))
+    has_autoscaler = any(_autoscalers(source, finder.cluster, key))
+    is_autoscaled = has_autoscaler or key in capabilities._scaled
     planned = kind.planned_components(spec.text, spec.controls)
     if checks is not None and capabilities.observes and not capabilities.has_metrics:
         # They would hold every rollout under Cluster proof, and Manual proof rolls back no crash.
@@ -247,6 +250,8 @@ def _single_step(
     notes = [note] if note else []
     if not any("route" in route.fields for route in routes):
         notes += finder.advise_on_unknown_pools(spec)
+    if is_autoscaled and not has_autoscaler:
+        notes.append("Its replicas are set in the cluster, so the count in Git is not published.")
     if is_autoscaled and not capabilities.observes:
         notes.append("It is autoscaled, so name its cluster with --context.")
     if planned:

@@ -1,5 +1,6 @@
 """The request that `init` gets, and the proposal that it returns."""
 
+import shlex
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
@@ -7,10 +8,12 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.onboarding.proposal.canary import Canary
 from gitops_rollout.onboarding.proposal.home import HomeChoice
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
+from gitops_rollout.passthrough.sync_review import SyncHold
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,6 +147,21 @@ class Proposal:
     """The namespaces and pod ports that probes call, by pipeline."""
     unlabelled: tuple[str, ...] = ()
     """The pipelines whose series in a shared Prometheus were not found."""
+    _manual_syncs: Mapping[str, Sequence[SyncHold]] = field(default_factory=dict)
+    """By pipeline, the holds for a manual sync or for pruning that is off."""
+
+    def _describe_manual_syncs(self) -> str:
+        holds = (hold for found in self._manual_syncs.values() for hold in found)
+        owners = dict.fromkeys(f"{hold.origin.kind}/{hold.origin.name}" for hold in holds)
+        return (
+            f"Today, syncs or deletions wait for a person in {first_few([*owners])}. After the hand-over, "
+            "objects other than workloads are applied, and deleted when they leave Git, without a gate."
+        )
+
+    def _accept_option(self, pipeline: str) -> str:
+        """Return the option with which `adopt --take` agrees to that; empty if it needs none."""
+        ids = dict.fromkeys(hold.id for hold in self._manual_syncs.get(pipeline, ()))
+        return f" --accept {shlex.quote(','.join(ids))}" if ids else ""
 
     def to_json(self) -> Object:
         """Describe it for `init -o json`, without the settings."""

@@ -5,4 +5,5 @@
 results are cached with the document. `autoscalers` compares documents, and `tool_files` reads hidden files.
 
 `sync_fields` says which fields of a Flux or Argo CD object are carried over, and which hold a hand-over.
+`ignore_rules` reads the fields that it ignores.
 """

@@ -2,17 +2,21 @@
 
 A field is carried over to the objects that sync the output, is irrelevant, or holds the hand-over. A field
 that its kind's table lacks holds too.
+
+No remedy edits the sync object: it still runs, and would apply that edit to the running pods.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import SourceSettings
-from gitops_rollout.documents.load import Limits, iter_strings
-from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.documents.load import Limits, iter_strings, load
+from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.source.lint.manifests.ignore_rules import _REPLICAS, _has_field, _list_ignored
 
 
 class Treatment(Enum):
@@ -29,6 +33,8 @@ class Scope:
     source: SourceSettings | None = None
     is_shared: bool = False
     """Whether the sync object also applies objects that stay with it."""
+    _scaled: Sequence[Object] = ()
+    """The workloads among the manifests whose policy leaves the replicas to the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,15 +71,28 @@ def _may_select(target: Json, scope: Scope) -> bool:
 
 
 def _has_target(entries: Json, scope: Scope) -> bool:
-    """Return whether a patch, or a rule that ignores differences, may concern an object in scope."""
+    """Return whether a patch may concern an object in scope. Each of its documents has its own target."""
+    targets: list[Json] = []
     for entry in sequence(entries):
-        target = at(entry, "target") or entry
-        if patch := text(at(target, "patch")):
-            body = load_single_or_none(patch.encode(), Limits())
-            target = {"kind": at(body, "kind"), "name": at(body, "metadata", "name")}
-        if _may_select(target, scope):
-            return True
-    return False
+        bodies: list[Json] = []
+        with suppress(Unreadable):
+            bodies = [document.value for document in load(text(at(entry, "patch")).encode(), Limits())]
+        implied = [{"kind": at(body, "kind"), "name": at(body, "metadata", "name")} for body in bodies]
+        targets += [at(entry, "target")] if at(entry, "target") else implied or [entry]
+    return any(_may_select(target, scope) for target in targets)
+
+
+def _resets_ignored(rules: Json, scope: Scope) -> bool:
+    """Return whether the output has a field that is ignored. Its sync leaves all others alone too."""
+    for manifest in scope.manifests:
+        for path in _list_ignored(rules, manifest):
+            if path == _REPLICAS and manifest in scope._scaled:
+                continue
+            # A workload's manifest has its pod template, and its other fields in another form.
+            is_control = "controls" in manifest and path[:1] != ("status",) and "template" not in path
+            if is_control or _has_field(manifest, path):
+                return True
+    return bool(rules) and not scope.manifests
 
 
 def _mentions(part: str, scope: Scope) -> bool:
@@ -116,13 +135,13 @@ _CARRIED = Rule(Treatment.CARRIED)
 _IRRELEVANT = Rule(Treatment.IRRELEVANT)
 _UNKNOWN = Rule(
     _HOLDS,
-    "this release does not know the field. Remove it, or set it on the output's sync objects",
+    "this release does not know the field. If it matters, set it on the output's sync objects",
     lambda value, _: value is not None,
 )
 _EDIT = Rule(
     _HOLDS,
-    "the pipeline reads the files without it. First copy it into their kustomization.yaml, then remove it "
-    "here. If it must not apply twice, suspend the sync before that",
+    "the pipeline reads the files without it. Leave it here, copy it into a kustomization that only the "
+    "pipeline reads, and accept this",
 )
 _PATCHES = Rule(_HOLDS, _EDIT.remedy, _has_target)
 _IMAGES = Rule(_HOLDS, _EDIT.remedy, _has_image)
@@ -133,19 +152,19 @@ _NAMESPACE = Rule(
 )
 _IGNORED = Rule(
     _HOLDS,
-    "the output's sync would reset those fields. Take them out of the manifests, or use `replicasFrom: "
-    "Cluster` for a workload's replicas. Then remove the entry",
-    _has_target,
+    "the output's sync would reset those fields to their values in Git. For a workload's replicas, write "
+    "`replicasFrom: Cluster` into its policy. For other fields, accept that",
+    _resets_ignored,
 )
 _RECREATES = Rule(
     _HOLDS,
-    "it could restart every pod of a workload. Annotate only the objects that need it",
+    "it could restart every pod of a workload. Annotate only the objects that need it, and accept this",
     lambda value, scope: value in (True, "true") and bool(scope.manifests),
 )
 _NO_PRUNING = Rule(
     _HOLDS,
     "the output's sync deletes objects that leave the source. Protect those that must stay with the tool's "
-    "annotation, and turn pruning on",
+    "annotation, and accept this",
     _is_off,
 )
 _REMOTE = Rule(
@@ -159,12 +178,25 @@ _VALUES = Rule(
     "the pipeline renders a chart only with its ChartRelease. Name this object under `from` there, or copy "
     "this field and accept it",
 )
-_GENERATED = Rule(_HOLDS, "the pipeline does not produce those files. Commit them to the source")
-_FILTER = Rule(_HOLDS, "the pipeline reads all files in `source.paths`. Move the others out, and remove it")
+_GENERATED = Rule(
+    _HOLDS,
+    "the pipeline does not produce those files. Commit them to a folder that only it reads, and accept this",
+)
+_FILTER = Rule(_HOLDS, "the pipeline reads all files in `source.paths`. Move the others out, and accept this")
 _REVISION = Rule(
-    _HOLDS, "the pipeline follows `source.branch` instead. Let both name the same branch", _is_other_revision
+    _HOLDS,
+    "the pipeline follows `source.branch` instead. Set that to the same branch, or accept this",
+    _is_other_revision,
 )
 _SYNC_OPTIONS = "syncPolicy.syncOptions."
+_MANUAL_FIELDS = (
+    "prune",
+    "syncPolicy.automated.enabled",
+    "syncPolicy.automated.prune",
+    f"{_SYNC_OPTIONS}Prune",
+    f"{_SYNC_OPTIONS}Delete",
+)
+"""The fields that leave a sync or a deletion to a person. Only the user's consent lifts their holds."""
 
 FIELDS: Mapping[str, Mapping[str, Rule]] = {
     "Kustomization": {
@@ -199,16 +231,12 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         **_rows(_IRRELEVANT, "chartRef releaseName targetNamespace storageNamespace"),
         **_rows(_IRRELEVANT, "install upgrade test rollback uninstall maxHistory persistentClient dependsOn"),
         **_rows(_IRRELEVANT, "interval timeout suspend waitStrategy healthCheckExprs postRenderStrategy"),
-        **_rows(_VALUES, "values valuesFrom chart.spec.valuesFiles"),
+        **_rows(_VALUES, "values valuesFrom chart.spec.valuesFiles postRenderers commonMetadata"),
         "chart.metadata": _IRRELEVANT,
         **_rows(
             _IRRELEVANT,
             "chart version sourceRef interval reconcileStrategy ignoreMissingValuesFiles verify",
             "chart.spec.",
-        ),
-        **_rows(
-            Rule(_HOLDS, "the pipeline does not apply it. Move it into the chart"),
-            "postRenderers commonMetadata",
         ),
         "driftDetection.mode": _IRRELEVANT,
         "driftDetection.ignore": _IGNORED,
@@ -248,12 +276,15 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         "ignoreDifferences": _IGNORED,
         "syncPolicy.automated.enabled": Rule(
             _HOLDS,
-            "objects other than workloads would be synced without anybody's approval. Turn automated sync on",
+            "objects other than workloads would be synced without an approval. Leave it off, and accept that",
             lambda value, scope: value is False and bool(scope.manifests),
         ),
         "syncPolicy.automated.prune": _NO_PRUNING,
         **_rows(_IRRELEVANT, "selfHeal allowEmpty", "syncPolicy.automated."),
-        "syncPolicy.managedNamespaceMetadata": Rule(_HOLDS, "commit a Namespace with that metadata instead"),
+        "syncPolicy.managedNamespaceMetadata": Rule(
+            _HOLDS,
+            "the output's sync does not set it. Commit a Namespace with that metadata, and accept this",
+        ),
         **_rows(
             _CARRIED,
             "CreateNamespace Validate SkipDryRunOnMissingResource PrunePropagationPolicy",
@@ -275,7 +306,8 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
 _IMAGE_LIST = "argocd-image-updater.argoproj.io/image-list"
 _IMAGE_UPDATER = Rule(
     _HOLDS,
-    "Image Updater's images would no longer arrive. Let it write to the source's kustomization or values",
+    "Image Updater's images would no longer arrive. Accept that, and after the hand-over let it write to the "
+    "source's kustomization or values",
 )
 
 
