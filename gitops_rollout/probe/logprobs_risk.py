@@ -8,7 +8,7 @@ from gitops_rollout.kinds.revision.command_lines import _read_server
 
 _RISKS = (
     (
-        r"--[\w-]*(speculative|draft)|--spec-|\s-(md|hfd|hfrd)\s|_(SPECULATIVE|SPEC|DRAFT)\w*=|speculator",
+        r"--[\w-]*(specul|draft)|--spec-|\s-(md|hfd|hfrd|sc)[\s=.]|_(SPECULATIVE|SPEC|DRAFT)\w*=|speculator",
         "speculative decoding makes them unsafe",
     ),
     (r"trt-?llm|tensorrt", "some releases of TensorRT-LLM fail on them"),
@@ -24,6 +24,6 @@ def find_logprobs_risk(*spec_texts: Object) -> str:
         for pattern, risk in _RISKS:
             if re.search(pattern, line):
                 return risk
-        if server.engine and "--config" in server.words:
+        if server.engine and server.reads_settings_file:
             return "the engine's configuration file may turn on speculative decoding"
     return ""

@@ -8,11 +8,17 @@ VLLM = "vllm serve org/a"
 TOOLS = f"{VLLM} --enable-auto-tool-choice --tool-call-parser hermes"
 
 
-def spec(line):
+DYNAMO = "python -m dynamo.vllm --model org/a"
+LLAMA = "llama-server -m a"
+SGLANG = "python -m sglang.launch_server --model-path"
+
+
+def spec(line, *variables, **fields):
     container = {
         "image": "engine",
         "command": ["sh", "-c", line],
-        "env": [{"name": "NAME", "value": "org/a"}],
+        "env": [{"name": "NAME", "value": "org/a"}, *({"name": name, "value": "x"} for name in variables)],
+        **fields,
     }
     return {"spec": {"containers": [container]}}
 
@@ -28,6 +34,10 @@ def spec(line):
         (f"{VLLM} --max-model-len 32K", f"{VLLM} --max-model-len=8k", "from 32768 to 8000"),
         (VLLM, f"{VLLM} --max-model-len 4096", "limited to 4096"),
         ("llama-server -m a -c 8192", "llama-server -m a --ctx-size 2048", "from 8192 to 2048"),
+        (f"{LLAMA} -c 8192", f"{LLAMA} -c 8192 -np 4", "from 8192 to 2048"),
+        ("python -m dynamo.sglang --model-path a", "python -m dynamo.sglang --model-path b", "ask for b"),
+        (LLAMA, f"{LLAMA} -rea off", "without reasoning"),
+        (f"{DYNAMO} --dyn-tool-call-parser a", DYNAMO, "no longer calls tools"),
         (VLLM, f"{VLLM} --reasoning-parser qwen3", "may have reasoning"),
         (f"{VLLM} --reasoning-parser qwen3", VLLM, "lose their reasoning field"),
         (
@@ -58,7 +68,37 @@ def test_change_is_predicted(old, new, predicted):
         (f"{VLLM} --max-model-len 4096", f"{VLLM} --max-model-len 8192"),
         (f"{VLLM} --lora-modules sql=/a", f"""{VLLM} --lora-modules '{{"name": "sql", "path": "/a"}}'"""),
         ("llama-server --model a", "llama-server --model b"),
+        (f"{LLAMA} -c 8192 -np 4", f"{LLAMA} -c 4096 -np 1"),
+        (f"{LLAMA} -c 8192", f"{LLAMA} -c 8192 -np 4 -kvu"),
+        (f"{LLAMA} --reasoning off", f"{LLAMA} -rea off"),
+        (f"{SGLANG} org/a", f"{SGLANG} org/b"),
+        (TOOLS, TOOLS.replace("-tool-choice", "")),
+        (f"{VLLM} --max-model-len $LENGTH", f"{VLLM} --max-model-len 4096"),
+        (
+            f"""{VLLM} --default-chat-template-kwargs '{{"enable_thinking": false}}'""",
+            f"{VLLM} --default-chat-template-kwargs.enable_thinking=false",
+        ),
+        (
+            "trtllm-serve serve org/a --max_seq_len 8192 --tool_parser a",
+            "trtllm-serve serve org/a --max_seq_len 4096 --extra_llm_api_options more.yaml",
+        ),
     ],
 )
 def test_harmless_or_hidden_change_is_not_predicted(old, new):
     assert predict_client_changes(spec(old), spec(new)) == ()
+
+
+@pytest.mark.parametrize(
+    ("line", "flag", "variable"),
+    [
+        (DYNAMO, "--dyn-tool-call-parser a", "DYN_TOOL_CALL_PARSER"),
+        (DYNAMO, "--dyn-reasoning-parser a", "DYN_REASONING_PARSER"),
+        (LLAMA, "--reasoning-format none", "LLAMA_ARG_THINK"),
+        (LLAMA, "--reasoning off", "LLAMA_ARG_REASONING"),
+    ],
+)
+def test_flag_that_moves_into_a_variable_predicts_nothing(line, flag, variable):
+    old = spec(f"{line} {flag}")
+    assert predict_client_changes(old, spec(line)) != ()
+    assert predict_client_changes(old, spec(line, variable)) == ()
+    assert predict_client_changes(old, spec(line, envFrom=[{"configMapRef": {"name": "engine"}}])) == ()

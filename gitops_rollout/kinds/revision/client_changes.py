@@ -1,7 +1,7 @@
 """Predict from the engines' flags what clients will notice of a new revision.
 
-A prediction lets a person accept a change before any pod stops. A flag that may be hidden, in a file or an
-unknown variable, predicts nothing, so the probe still fails the change.
+A prediction lets a person accept a change before any pod stops. A flag that may be hidden, in a file, a
+variable or another spelling, predicts nothing, so the probe still fails the change.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,7 +12,7 @@ from gitops_rollout.api.metrics.engines import Engine, _containers
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision.command_lines import _NEED_PARSERS, _read_server, _Server
+from gitops_rollout.kinds.revision.command_lines import _read_server, _Server
 from gitops_rollout.kinds.revision.shared_cache import KV_CACHE_SHARED, describe_cache_conflict
 
 CLIENTS_AFFECTED = "CLIENTS_AFFECTED"
@@ -66,7 +66,9 @@ def _compare_names(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[C
         return
     before = [*dict.fromkeys(name for server in old for name in server.names or ())]
     after = [*dict.fromkeys(name for server in new for name in server.names or ())]
-    if lost := tuple(name for name in before if name not in after):
+    lost = tuple(name for name in before if name not in after)
+    accepts_any_name = all(server.engine is Engine.SGLANG and not server.is_dynamo for server in new)
+    if lost and not accepts_any_name:
         successor = next((name for name in after if name not in before), after[0])
         description = (
             f"requests for the model {_show(lost)} will fail; clients must ask for {_show([successor])}"
@@ -75,7 +77,7 @@ def _compare_names(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[C
     # An adapter can also be written as JSON, so any mention of its name keeps it.
     mentioned = {word.partition("=")[0] for server in new for word in server.words}
     adapters = sorted({name for server in old for name in server.adapters} - mentioned)
-    if adapters and all(server.shows_all_flags for server in new):
+    if adapters and all(server.shows_all_flags and not server.may_hide("LORA") for server in new):
         yield ClientChange(f"requests for the adapter {_show(adapters)} will fail", lost_names=(*adapters,))
 
 
@@ -86,25 +88,20 @@ def _show(names: Sequence[str]) -> str:
 def _compare_context(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
     before = min(filter(None, (server.context for server in old)), default=0)
     after = min(filter(None, (server.context for server in new)), default=0)
-    context = after // max(server.slots for server in new)
     if 0 < after < before:
         yield ClientChange(
             f"the context shrinks from {before} to {after} tokens, so longer prompts fail or are cut",
-            context=context,
+            context=after,
         )
-    elif (
-        after
-        and not before
-        and all(server.engine in _NEED_PARSERS and server.shows_all_flags for server in old)
-    ):
-        yield ClientChange(
-            f"the context is limited to {after} tokens, so longer prompts fail", context=context
-        )
+    elif after and all(server.has_default_context for server in old):
+        yield ClientChange(f"the context is limited to {after} tokens, so longer prompts fail", context=after)
 
 
 def _compare_features(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
     parses = [_combine([server.parses_reasoning for server in side]) for side in (old, new)]
-    thought, thinks = (max(server.thinking for server in side) for side in (old, new))
+    thought, thinks = (max(server.thinking or "" for server in side) for side in (old, new))
+    if any(server.thinking is None for server in (*old, *new)):
+        thought = thinks
     if parses == [True, False]:
         changes = (AnswerChange.NO_REASONING, AnswerChange.REASONING_IN_CONTENT)
         yield ClientChange(
