@@ -217,6 +217,15 @@ def test_rule_fields_reach_the_default_and_the_canary_rule(tmp_path):
         assert entry["backendRefs"][-1]["filters"] == yaml.safe_load(filters)
 
 
+def test_canary_rule_renames_the_cookie_of_gateway_api_1_7(tmp_path):
+    world = attach(
+        tmp_path, route=route(rule("chat", "chat", more="sessionPersistence: {cookie: {name: a}}"))
+    )
+    start_canary(world, "chat")
+    rules = published(world, "HTTPRoute")["chat-rollout"]["spec"]["rules"]
+    assert [entry["sessionPersistence"]["cookie"]["name"] for entry in rules] == ["a-canary", "a"]
+
+
 def test_a_deleted_workload_leaves_the_rules_of_its_neighbour(tmp_path):
     world = attach(tmp_path)
     world.commit(files(chat=None, policy=None, service=None, route=route(EMBED)))

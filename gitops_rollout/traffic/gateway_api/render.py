@@ -11,7 +11,7 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.gateway import Backend, Gateway, Header
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.traffic.gateway_api.defaults import (
@@ -80,10 +80,10 @@ def _canary_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> It
 
 def _with_canary_cookie(rule: Object) -> Object:
     """Rename a session cookie, so that a marked request does not bind the client's other requests."""
-    session = mapping(rule.get("sessionPersistence"))
-    if session.get("type") != "Cookie" or not (name := text(session.get("sessionName"))):
-        return rule
-    return {**rule, "sessionPersistence": {**session, "sessionName": f"{name[:121]}-canary"}}  # at most 128
+    for path in (("sessionPersistence", "sessionName"), ("sessionPersistence", "cookie", "name")):
+        if at(rule, "sessionPersistence", "type") == "Cookie" and (name := text(at(rule, *path))):
+            rule = with_at(rule, path, f"{name[:121]}-canary")  # at most 128
+    return rule
 
 
 def _default_rules(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Iterator[Object]:
