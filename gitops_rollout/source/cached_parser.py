@@ -12,6 +12,7 @@ from functools import cached_property, lru_cache
 from typing import TypeAlias
 from zlib import crc32
 
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.json_stream import load_json
 from gitops_rollout.documents.load import Document, Limits, load
@@ -20,7 +21,13 @@ from gitops_rollout.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
 from gitops_rollout.source.helm.remote_charts import ChartAccess
-from gitops_rollout.source.items import ParsedFile, SourceItem, decode_parsed_files, encode_parsed_files
+from gitops_rollout.source.items import (
+    ItemCategory,
+    ParsedFile,
+    SourceItem,
+    decode_parsed_files,
+    encode_parsed_files,
+)
 from gitops_rollout.source.kustomize.folders import (
     Kustomizations,
     KustomizeFolder,
@@ -29,7 +36,7 @@ from gitops_rollout.source.kustomize.folders import (
 )
 from gitops_rollout.source.kustomize.independence import are_independent
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
-from gitops_rollout.source.kustomize.post_build import read_variables, substitute_document
+from gitops_rollout.source.kustomize.post_build import read_variables, substitute_document, warn_of_overrides
 from gitops_rollout.source.kustomize.renames import BuildNames, follow_renames, trace_names
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 
@@ -140,13 +147,17 @@ class CachedParser:
             lambda path: self.repository.blob(folder.files[path].oid),
             self.limits,
         )
+        warnings: list[Problem] = []
         if variables is not None:
+            warnings += warn_of_overrides((found for found, _ in located), variables)
             located = [
                 (substitute_document(found, file, variables, self.limits), file) for found, file in located
             ]
         parsed_file, contents = self._classify(located)
         via = folder.path or "."
-        items = (add_patch_hints(item, folder) for item in parsed_file.items)
+        items = [add_patch_hints(item, folder) for item in parsed_file.items]
+        if notes := tuple(replace(warning, file=folder.file) for warning in warnings):
+            items.append(SourceItem(ItemCategory.NOTHING, 0, file=folder.file, warnings=notes))
         return (ParsedFile(tuple(replace(item, built_by=via) for item in items)), contents), names
 
     @cached_property

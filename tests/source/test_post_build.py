@@ -84,6 +84,17 @@ def test_default_is_not_taken_if_an_unseen_secret_may_define_the_variable(repo):
     assert "only Flux knows the value of COUNT" in problem.message
 
 
+@pytest.mark.slow
+def test_value_that_a_later_entry_in_the_cluster_may_override_gets_a_warning(repo):
+    in_git = POST_BUILD["substituteFrom"][0]
+    in_cluster = {"kind": "ConfigMap", "name": "overrides"}
+    manifest = document("v1", "ConfigMap", "engine", data={"a": "${TAG} $${TOKEN} ${APP}"})
+    (warning,) = read(repo, manifest, POST_BUILD | {"substituteFrom": [in_git, in_cluster]}).warnings
+    assert ": TAG is published" in warning.message
+    assert "ConfigMap overrides" in warning.message
+    assert read(repo, manifest, POST_BUILD | {"substituteFrom": [in_cluster, in_git]}).warnings == ()
+
+
 def test_secret_values_are_left_to_flux(repo):
     source = read(
         repo,

@@ -1,7 +1,8 @@
 """Apply the Flux `postBuild` that a kustomization states in an annotation to the output of its build."""
 
 import posixpath
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import Literal
 
@@ -10,9 +11,11 @@ from pydantic import Field, ValidationError
 from gitops_rollout.api.base_model import DocumentModel
 from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.validation import validation_problems
 from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, Limits
+from gitops_rollout.documents.load import Document, Limits, iter_strings
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.semantics.budget import TooLarge
 from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt, mark_for_flux
@@ -60,11 +63,41 @@ def read_variables(
         post_build.substitute or post_build.substitute_from or post_build.substitute_strategy == "Always"
     ):
         return None
-    in_git = [reference for reference in post_build.substitute_from if reference.file]
     values: dict[str, str | None] = {}
-    for reference in in_git:
-        values |= _read_values(reference, read(reference.locate(kustomization.folder)), limits)
-    return Variables(values | post_build.substitute, is_complete=in_git == post_build.substitute_from)
+    overriding: dict[str, str] = {}
+    for reference in post_build.substitute_from:
+        if reference.file:
+            added = _read_values(reference, read(reference.locate(kustomization.folder)), limits)
+            values |= added
+            overriding |= dict.fromkeys(added, "")
+        else:
+            overriding = dict.fromkeys(values, f"{reference.kind} {reference.name}")
+    return Variables(
+        values | post_build.substitute,
+        is_complete=all(reference.file for reference in post_build.substitute_from),
+        overriding={
+            name: later
+            for name, later in overriding.items()
+            if later and values[name] is not None and name not in post_build.substitute
+        },
+    )
+
+
+def warn_of_overrides(documents: Iterable[Document], variables: Variables) -> Iterator[Problem]:
+    """Warn if the documents use a value from Git that Flux may take from a later entry instead."""
+    values = (
+        document.value for document in documents if variables.overriding and not is_exempt(document.value)
+    )
+    strings = (string for value in values for string in iter_strings(value))
+    used = {name for string in strings for name in re.findall(r"\$\$|\$\{(\w+)", string)}
+    if names := sorted(used & variables.overriding.keys()):
+        later = first_few(sorted({variables.overriding[name] for name in names}))
+        message = (
+            f"{POST_BUILD}: {first_few(names)} is published with its value from Git, although Flux lets the "
+            f"later entry {later} override it. Give that entry its `file`, or list it first if it sets none "
+            "of these"
+        )
+        yield Problem(path="metadata.annotations", code="OVERRIDE_IGNORED", message=message)
 
 
 def substitute_document(document: Document, file: str, variables: Variables, limits: Limits) -> Document:
