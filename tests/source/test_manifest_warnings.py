@@ -140,7 +140,7 @@ def test_objects_that_another_tool_applies_keep_their_hooks_and_variables():
     [
         (
             FLUX,
-            "{path: apps, postBuild: {a: b}, targetNamespace: a}",
+            "{path: a, postBuild: {substitute: {}}, targetNamespace: a}",
             "OVERRIDE",
             "postBuild, targetNamespace",
         ),

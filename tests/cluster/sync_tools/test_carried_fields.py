@@ -7,7 +7,7 @@ from gitops_rollout.onboarding.deploy.sync import SyncTool, build_sync_setup
 from gitops_rollout.onboarding.planner import parse_pipeline
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.output.render.flux import FLUX_FILES, FLUX_OBJECTS_FILE, render_flux
-from gitops_rollout.source.lint.manifests.sync_fields import FIELDS
+from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from tests.project.checkout import build_kustomization
 from tests.servers.sync_tools import argocd, flux, real_controllers
 from tests.servers.sync_tools.objects import reference, with_metadata
@@ -74,22 +74,28 @@ def test_applications_keep_the_project_options_and_subscriptions():
         assert subscription.items() <= template["metadata"]["annotations"].items()
 
 
+CHECKED_ELSEWHERE = {"template"}
+"""The Application that a template yields has its own table."""
+
+
 def list_unknown(table, schema, prefix=""):
     for name, member in schema.get("properties", {}).items():
         path = prefix + ("source" if name == "sources" else name)
-        if any(known.startswith(f"{path}.") for known in table):
-            yield from list_unknown(table, member.get("items", member), f"{path}.")
-        elif path not in table:
+        fields = member.get("items", member)
+        has_leaves = any(known.startswith(f"{path}.") for known in table)
+        is_refused = path in table and table[path].treatment is Treatment.HOLDS and not has_leaves
+        if path not in table and not has_leaves:
             yield path
+        elif not is_refused and name not in CHECKED_ELSEWHERE:
+            yield from list_unknown(table, fields, f"{path}.")
 
 
 @pytest.mark.real
-@pytest.mark.parametrize(
-    ("name", "kind"),
-    [("real-flux", "Kustomization"), ("real-flux", "GitRepository"), ("real-argocd", "Application")],
-)
-def test_every_field_of_the_crd_is_classified(name, kind):
-    crds = real_controllers.read_crds(name.removeprefix("real-"))
-    (versions,) = (crd["spec"]["versions"] for crd in crds if crd["spec"]["names"]["kind"] == kind)
-    (stored,) = (version for version in versions if version["storage"])
+@pytest.mark.parametrize("kind", FIELDS)
+def test_every_field_of_the_crd_is_classified(kind):
+    crds = real_controllers.read_crds("argocd" if kind.startswith("Application") else "flux")
+    found = [crd["spec"]["versions"] for crd in crds if crd["spec"]["names"]["kind"] == kind]
+    if not found:
+        pytest.skip("FLUX_HELM_CONTROLLER is not set")
+    (stored,) = (version for version in found[0] if version["storage"])
     assert list(list_unknown(FIELDS[kind], stored["schema"]["openAPIV3Schema"]["properties"]["spec"])) == []

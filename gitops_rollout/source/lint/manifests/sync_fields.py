@@ -1,7 +1,7 @@
 """Classify every field of a Flux or Argo CD object whose work a pipeline takes over.
 
 A field is carried over to the objects that sync the output, is irrelevant, or holds the hand-over. A field
-that its kind's table lacks holds too.
+that its kind's table lacks holds too, and refuses a release that the pipeline would render.
 
 No remedy edits the sync object: it still runs, and would apply that edit to the running pods.
 """
@@ -127,7 +127,12 @@ def _is_off(value: Json, scope: Scope) -> bool:
 
 
 def _rows(rule: Rule, names: str, prefix: str = "") -> dict[str, Rule]:
-    return {prefix + name: rule for name in names.split()}
+    """Read names such as `path images(name newTag)`. Leaves in parentheses count only with their field."""
+    rows = {}
+    for name, leaves in re.findall(r"([\w.]+)(?:\(([^)]*)\))?", names):
+        rows[prefix + name] = rule
+        rows |= {f"{prefix}{name}.{leaf}": _IRRELEVANT for leaf in leaves.split()}
+    return rows
 
 
 _HOLDS = Treatment.HOLDS
@@ -188,6 +193,11 @@ _REVISION = Rule(
     "the pipeline follows `source.branch` instead. Set that to the same branch, or accept this",
     _is_other_revision,
 )
+_UNSIGNED = Rule(
+    _HOLDS,
+    "the pipeline would accept unsigned commits. Set `source.signatures`",
+    lambda value, scope: bool(value) and not (scope.source and scope.source.signatures),
+)
 _SYNC_OPTIONS = "syncPolicy.syncOptions."
 _MANUAL_FIELDS = (
     "prune",
@@ -198,54 +208,118 @@ _MANUAL_FIELDS = (
 )
 """The fields that leave a sync or a deletion to a person. Only the user's consent lifts their holds."""
 
+_REFERENCE = "apiVersion kind name namespace"
+_TARGET = " ".join(
+    f"target.{name}"
+    for name in ("group", "version", "kind", "namespace", "name", "labelSelector", "annotationSelector")
+)
+_IMAGE = "name newName newTag digest"
+_DEPENDS_ON = "dependsOn(name namespace readyExpr)"
+_HEALTH = "healthCheckExprs(apiVersion kind current inProgress failed)"
+_KUBECONFIG = "kubeConfig(secretRef.name secretRef.key configMapRef.name)"
+_HELM_ACTION = "timeout disableHooks disableWait disableWaitForJobs serverSideApply"
+_HELM_APPLY = (
+    f"{_HELM_ACTION} crds disableOpenAPIValidation disableSchemaValidation disableTakeOwnership "
+    "strategy.name strategy.retryInterval remediation.retries remediation.ignoreTestFailures "
+    "remediation.remediateLastFailure"
+)
+_SOURCE_ACCESS = (
+    "url provider interval timeout suspend insecure secretRef(name) certSecretRef(name) "
+    "accessFrom(namespaceSelectors.matchLabels)"
+)
+_OCI_REPOSITORY = (
+    f"{_SOURCE_ACCESS} proxySecretRef(name) serviceAccountName ref(tag digest semver semverFilter) ignore "
+    "layerSelector(mediaType operation) verify(provider secretRef.name trustedRootSecretRef.name "
+    "matchOIDCIdentity.issuer matchOIDCIdentity.subject)"
+)
+_GENERATORS = (
+    "list(elements elementsYaml template) git(repoURL revision directories.path directories.exclude "
+    "files.path files.exclude pathParamPrefix values requeueAfterSeconds template) selector(matchLabels "
+    "matchExpressions.key matchExpressions.operator matchExpressions.values)"
+)
+_OTHER_GENERATORS = "clusters clusterDecisionResource merge plugin pullRequest scmProvider"
+
 FIELDS: Mapping[str, Mapping[str, Rule]] = {
     "Kustomization": {
-        **_rows(_CARRIED, "serviceAccountName decryption dependsOn postBuild"),
-        **_rows(_IRRELEVANT, "sourceRef path interval retryInterval timeout suspend deletionPolicy"),
+        **_rows(
+            _CARRIED,
+            f"serviceAccountName decryption(provider secretRef.name serviceAccountName) {_DEPENDS_ON}",
+        ),
+        **_rows(
+            _CARRIED,
+            "postBuild(substitute substituteStrategy substituteFrom.kind substituteFrom.name "
+            "substituteFrom.optional)",
+        ),
+        **_rows(_IRRELEVANT, f"sourceRef({_REFERENCE}) path interval retryInterval timeout suspend"),
+        **_rows(_IRRELEVANT, "deletionPolicy ignoreMissingComponents validation"),
         # Only dependants act on its health, and they hold the hand-over themselves.
-        **_rows(_IRRELEVANT, "wait healthChecks healthCheckExprs"),
-        **_rows(_EDIT, "components commonMetadata namePrefix nameSuffix buildMetadata"),
-        **_rows(_PATCHES, "patches patchesStrategicMerge patchesJson6902"),
-        "ignoreMissingComponents": _IRRELEVANT,
-        "images": _IMAGES,
+        **_rows(_IRRELEVANT, f"wait healthChecks({_REFERENCE}) {_HEALTH}"),
+        **_rows(_EDIT, "components commonMetadata(labels annotations) namePrefix nameSuffix buildMetadata"),
+        **_rows(_PATCHES, f"patches(patch {_TARGET}) patchesStrategicMerge patchesJson6902"),
+        **_rows(_IMAGES, f"images({_IMAGE})"),
+        **_rows(_IGNORED, f"ignore(paths {_TARGET})"),
+        **_rows(_REMOTE, _KUBECONFIG),
         "targetNamespace": _NAMESPACE,
-        "ignore": _IGNORED,
         "force": _RECREATES,
         "prune": _NO_PRUNING,
-        "kubeConfig": _REMOTE,
     },
     "GitRepository": {
-        **_rows(_CARRIED, "url secretRef provider proxySecretRef serviceAccountName"),
-        **_rows(_IRRELEVANT, "interval timeout suspend sparseCheckout"),
+        **_rows(_CARRIED, "url secretRef(name) provider proxySecretRef(name) serviceAccountName"),
+        **_rows(_IRRELEVANT, "interval timeout suspend sparseCheckout gitImplementation"),
         **_rows(_REVISION, "branch name tag semver commit", "ref."),
-        **_rows(_GENERATED, "include recurseSubmodules"),
+        **_rows(_GENERATED, "include(repository.name fromPath toPath) recurseSubmodules"),
+        **_rows(_UNSIGNED, "verify(mode secretRef.name)"),
         "ignore": _FILTER,
-        "verify": Rule(
-            _HOLDS,
-            "the pipeline would accept unsigned commits. Set `source.signatures`",
-            lambda value, scope: bool(value) and not (scope.source and scope.source.signatures),
-        ),
     },
+    # Only a rendered HelmRelease reads these two. Its chart is fetched with the pipeline's own credentials.
+    "HelmRepository": _rows(_IRRELEVANT, f"{_SOURCE_ACCESS} type passCredentials"),
+    "OCIRepository": _rows(_IRRELEVANT, _OCI_REPOSITORY),
     "HelmRelease": {
-        # These decide the objects' names, by which the release was found, or only steer Helm's own actions.
-        **_rows(_IRRELEVANT, "chartRef releaseName targetNamespace storageNamespace"),
-        **_rows(_IRRELEVANT, "install upgrade test rollback uninstall maxHistory persistentClient dependsOn"),
-        **_rows(_IRRELEVANT, "interval timeout suspend waitStrategy healthCheckExprs postRenderStrategy"),
-        **_rows(_VALUES, "values valuesFrom chart.spec.valuesFiles postRenderers commonMetadata"),
-        "chart.metadata": _IRRELEVANT,
+        # These decide the objects' names, by which the release was found, or steer Helm's own actions. Those
+        # that concern CRDs, hooks, schemas and earlier values are read by `helm.origins.flux`.
+        **_rows(_IRRELEVANT, f"chartRef({_REFERENCE}) releaseName targetNamespace storageNamespace"),
+        **_rows(_IRRELEVANT, f"install({_HELM_APPLY} createNamespace replace skipCRDs)"),
         **_rows(
             _IRRELEVANT,
-            "chart version sourceRef interval reconcileStrategy ignoreMissingValuesFiles verify",
+            f"upgrade({_HELM_APPLY} remediation.strategy chartNameChangeStrategy cleanupOnFail force "
+            f"preserveValues) rollback({_HELM_ACTION} cleanupOnFail force recreate)",
+        ),
+        **_rows(_IRRELEVANT, "uninstall(timeout disableHooks disableWait keepHistory deletionPropagation)"),
+        **_rows(_IRRELEVANT, "test(enable timeout ignoreFailures filters.name filters.exclude)"),
+        **_rows(_IRRELEVANT, f"interval timeout suspend maxHistory persistentClient {_DEPENDS_ON} {_HEALTH}"),
+        **_rows(_IRRELEVANT, "waitStrategy(name) postRenderStrategy driftDetection.mode"),
+        **_rows(_VALUES, "values valuesFrom(kind name valuesKey targetPath optional literal)"),
+        **_rows(_VALUES, "chart.spec.valuesFiles postRenderers commonMetadata(labels annotations)"),
+        **_rows(_IRRELEVANT, f"patches(patch {_TARGET}) images({_IMAGE})", "postRenderers.kustomize."),
+        **_rows(_IRRELEVANT, "kind metadata(labels annotations)", "chart."),
+        **_rows(
+            _IRRELEVANT,
+            f"chart version sourceRef({_REFERENCE}) reconcileStrategy ignoreMissingValuesFiles",
             "chart.spec.",
         ),
-        "driftDetection.mode": _IRRELEVANT,
-        "driftDetection.ignore": _IGNORED,
+        **_rows(_IRRELEVANT, _OCI_REPOSITORY, "chart.spec."),  # since Flux 2.10
+        **_rows(_IGNORED, f"driftDetection.ignore(paths {_TARGET})"),
+        **_rows(_REMOTE, _KUBECONFIG),
         "serviceAccountName": Rule(_HOLDS, "set it on the output's Kustomizations, and accept it"),
-        "kubeConfig": _REMOTE,
+    },
+    # The Applications that it generates are checked themselves, so its templates need no leaves.
+    "ApplicationSet": {
+        **_rows(_IRRELEVANT, "template templatePatch goTemplate goTemplateOptions applyNestedSelectors"),
+        **_rows(_IRRELEVANT, f"{_GENERATORS} matrix.template", "generators."),
+        **_rows(_IRRELEVANT, f"{_GENERATORS} matrix", "generators.matrix.generators."),
+        **_rows(_GENERATED, _OTHER_GENERATORS, "generators."),
+        **_rows(_GENERATED, _OTHER_GENERATORS, "generators.matrix.generators."),
+        **_rows(_IRRELEVANT, "syncPolicy(applicationsSync preserveResourcesOnDeletion)"),
+        **_rows(_IRRELEVANT, "preservedFields(labels annotations) strategy(type deletionOrder)"),
+        **_rows(
+            _IRRELEVANT, "maxUpdate matchExpressions(key operator values)", "strategy.rollingSync.steps."
+        ),
+        **_rows(_IRRELEVANT, "ignoreApplicationDifferences(name jsonPointers jqPathExpressions)"),
     },
     "Application": {
         "project": Rule(Treatment.CARRIED, matters=lambda value, _: value != "default"),
-        **_rows(_IRRELEVANT, "info revisionHistoryLimit syncPolicy.retry"),
+        **_rows(_IRRELEVANT, "info(name value) revisionHistoryLimit"),
+        **_rows(_IRRELEVANT, "limit refresh backoff(duration factor maxDuration)", "syncPolicy.retry."),
         **_rows(_REMOTE, "destination.server destination.name"),
         "destination.namespace": Rule(
             _HOLDS,
@@ -255,16 +329,22 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         **_rows(_IRRELEVANT, "repoURL path chart name ref directory.recurse", "source."),
         "source.targetRevision": _REVISION,
         "source.tagPrefix": _IRRELEVANT,  # it only narrows a `targetRevision` that names tags
-        "source.helm": _VALUES,
+        **_rows(
+            _VALUES,
+            "source.helm(releaseName namespace version kubeVersion apiVersions passCredentials skipCrds "
+            "skipTests skipSchemaValidation values valuesObject valueFiles ignoreMissingValueFiles "
+            "parameters.name parameters.value parameters.forceString fileParameters.name "
+            "fileParameters.path)",
+        ),
         "source.plugin": Rule(_HOLDS, _GENERATED.remedy, _UNKNOWN.matters),
         **_rows(_GENERATED, "source.directory.jsonnet sourceHydrator"),
         **_rows(_FILTER, "source.directory.include source.directory.exclude"),
-        "source.kustomize.patches": _PATCHES,
+        **_rows(_PATCHES, f"source.kustomize.patches(patch path options {_TARGET})"),
         "source.kustomize.images": _IMAGES,
         "source.kustomize.namespace": _NAMESPACE,
         **_rows(
             _EDIT,
-            "commonAnnotations commonLabels components namePrefix nameSuffix replicas",
+            "commonAnnotations commonLabels components namePrefix nameSuffix replicas(name count)",
             "source.kustomize.",
         ),
         **_rows(
@@ -273,7 +353,11 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
             "forceCommonLabels ignoreMissingComponents labelIncludeTemplates labelWithoutSelector",
             "source.kustomize.",
         ),
-        "ignoreDifferences": _IGNORED,
+        **_rows(
+            _IGNORED,
+            "ignoreDifferences(group kind namespace name jsonPointers jqPathExpressions "
+            "managedFieldsManagers)",
+        ),
         "syncPolicy.automated.enabled": Rule(
             _HOLDS,
             "objects other than workloads would be synced without an approval. Leave it off, and accept that",
@@ -285,6 +369,7 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
             _HOLDS,
             "the output's sync does not set it. Commit a Namespace with that metadata, and accept this",
         ),
+        **_rows(_IRRELEVANT, "labels annotations", "syncPolicy.managedNamespaceMetadata."),
         **_rows(
             _CARRIED,
             "CreateNamespace Validate SkipDryRunOnMissingResource PrunePropagationPolicy",
@@ -293,7 +378,7 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         **_rows(
             _IRRELEVANT,
             "ApplyOutOfSyncOnly ClientSideApplyMigration FailOnSharedResource PruneLast "
-            "RespectIgnoreDifferences ServerSideApply",
+            "RespectIgnoreDifferences ServerSideApply ServerSideDiff",
             _SYNC_OPTIONS,
         ),
         **_rows(_RECREATES, "Replace Force", _SYNC_OPTIONS),
@@ -346,10 +431,11 @@ def _list_unknown_fields(manifest: Object) -> list[str]:
 def _look_up(table: Mapping[str, Rule], members: Object, prefix: str) -> Iterator[SyncField]:
     for name, value in members.items():
         path = f"{prefix}{name}"
-        if any(known.startswith(f"{path}.") for known in table):
-            yield from _look_up(table, mapping(value), f"{path}.")
-        else:
+        has_leaves = any(known.startswith(f"{path}.") for known in table)
+        if path in table or not has_leaves:
             yield SyncField(path, value, table.get(path, _UNKNOWN))
+        for entry in (sequence(value) or [value]) if has_leaves else ():
+            yield from _look_up(table, mapping(entry), f"{path}.")
 
 
 def _normalize_application(spec: Object) -> Iterator[Object]:
