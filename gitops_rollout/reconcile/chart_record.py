@@ -83,11 +83,12 @@ def read_chart_record(output: Output) -> ChartRecord:
 
 
 def with_recorded_charts(reader: SourceReader, output: Output) -> SourceReader:
-    """Return a reader that accepts only the recorded content of each chart."""
-    access = reader.parser.chart_access
-    if not access.repositories:
+    """Return a reader that accepts only the recorded content of each chart, and knows the published ones."""
+    record = read_chart_record(output)
+    if record == ChartRecord():
         return reader
-    access = replace(access, recorded=read_chart_record(output).digests)
+    published = frozenset((key.namespace, key.kind, key.name) for key in record.workloads)
+    access = replace(reader.parser.chart_access, recorded=record.digests, published=published)
     return replace(reader, parser=replace(reader.parser, chart_access=access))
 
 

@@ -63,6 +63,11 @@ spec:
                   file:
                     description: Its file, or its ApplicationSet's, if the pipeline does not read that.
                     type: string
+                  ignoreFields:
+                    description: Fields that are not reproduced and do not matter, as messages name them.
+                    items:
+                      type: string
+                    type: array
                   kind:
                     description: 'HelmRelease or Application. Values: HelmRelease, Application.'
                     pattern: ^([Hh][Ee][Ll][Mm][-_ ]?[Rr][Ee][Ll][Ee][Aa][Ss][Ee]|[Aa][Pp][Pp][Ll][Ii][Cc][Aa][Tt][Ii][Oo][Nn])$

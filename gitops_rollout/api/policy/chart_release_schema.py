@@ -94,6 +94,9 @@ class ReleaseOrigin(DocumentModel):
     skip_verify: bool = Field(
         default=False, description="Accept that the signature which Flux verifies is not checked."
     )
+    ignore_fields: list[str] = Field(
+        default=[], description="Fields that are not reproduced and do not matter, as messages name them."
+    )
 
 
 class ReleaseSpec(DocumentModel):

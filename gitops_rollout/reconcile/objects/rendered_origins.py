@@ -2,7 +2,7 @@
 
 A HelmRelease or Application that was passed on before its opt-in stays published, but stopped: pruning it
 would uninstall the release. One that loses its opt-in is not passed on while its workloads are published,
-because it would install a second copy.
+because it would install a second copy. A CRD that Flux would not upgrade stays as published.
 """
 
 from dataclasses import replace
@@ -14,8 +14,11 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.values import without
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.chart_record import ChartRecord
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
+from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY, CREATE_ONLY
 from gitops_rollout.source.parsed_source import Source
+
+_CRD = "CustomResourceDefinition"
 
 
 def hold_rendered_origins(passthrough: PassThrough, source: Source, record: ChartRecord) -> PassThrough:
@@ -41,6 +44,24 @@ def hold_rendered_origins(passthrough: PassThrough, source: Source, record: Char
                 f"{key.kind} {key.name} is not passed on, because it would install a second copy of "
                 f"{first_few(sorted(record.workloads.get(key, ())))}. Restore its ChartRelease, or approve "
                 "the workload's deletion"
+            )
+            warnings.append(Problem(file=source.passthrough.file(key), code="NO_EFFECT", message=message))
+    rendered = {key for origin in source.rendered_origins.values() for key in origin.objects}
+    for key in sorted(key for key in rendered if key.kind == _CRD and key in source.passthrough):
+        folder, _, filename = (path := object_path(key)).rpartition("/")
+        wanted = source.passthrough[key].value
+        if (
+            path not in passthrough.published_keys
+            or at(wanted, "metadata", "annotations", APPLY_POLICY) != CREATE_ONLY
+        ):
+            continue
+        published = read_object(passthrough.listings[folder].files[filename])
+        if published.get("spec") != wanted.get("spec"):
+            desired[folder] = tuple(found for found in desired[folder] if found.filename != filename)
+            kept.add(path)
+            message = (
+                f"the chart's CRD {key.name} has changed, but Flux does not upgrade CRDs by default, and "
+                "neither does the pipeline. To publish it, give the HelmRelease `upgrade.crds: CreateReplace`"
             )
             warnings.append(Problem(file=source.passthrough.file(key), code="NO_EFFECT", message=message))
     return replace(

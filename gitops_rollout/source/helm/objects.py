@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
-from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection, with_annotations
@@ -17,6 +17,7 @@ from gitops_rollout.source.helm.release import NotRendered, Release
 
 Steps: TypeAlias = tuple[str | int, ...]
 """The keys and list indices that lead to a field."""
+_KEEP_NULLS = ("values", "valuesObject")
 _SOURCE_COMMENT = re.compile(rb"(?m)^---\n# Source: (.*)\n")
 
 
@@ -36,6 +37,10 @@ class RenderedObject:
     def chart(self) -> str:
         """The name of the chart or subchart that renders it."""
         return self.template.rpartition("/templates/")[0].rpartition("/")[2]
+
+    @property
+    def is_in_crds_folder(self) -> bool:
+        return self.kind == "CustomResourceDefinition" and "/templates/" not in self.template
 
     @property
     def hooks(self) -> frozenset[str]:
@@ -81,20 +86,33 @@ def complete(rendered: RenderedObject, release: Release, workload_kinds: Collect
     """Add the release's namespace and annotations where they apply, and protect an object that helm keeps.
 
     A template leaves a key without a value when its list or mapping is empty. The API server drops these from
-    a workload that helm creates, but server-side apply refuses them.
+    a custom resource that helm creates, but server-side apply refuses them.
     """
     value = mapping(drop_nulls(rendered.value) if rendered.kind in workload_kinds else rendered.value)
     metadata = mapping(value.get("metadata"))
     if not metadata:
         return rendered
     group = text(value.get("apiVersion")).rpartition("/")[0]
+    if "." in group and group != "apiextensions.k8s.io":
+        value = mapping(_drop_empty_keys(value)) | {"metadata": metadata}
     if not metadata.get("namespace") and (group, rendered.kind) not in CLUSTER_SCOPED:
-        value = {**value, "metadata": {**metadata, "namespace": release.namespace}}
+        value = with_at(value, ("metadata", "namespace"), release.namespace)
     if release.annotations and rendered.kind in workload_kinds:
         value = with_annotations(value, dict(release.annotations))
     if at(metadata, "annotations", "helm.sh/resource-policy") == "keep":
         value = add_prune_protection(value)
     return replace(rendered, value=value)
+
+
+def _drop_empty_keys(value: Json) -> Json:
+    """Keep the nulls in the values of another chart, where they remove a default."""
+    if isinstance(value, dict):
+        return {
+            key: member if key in _KEEP_NULLS and member else _drop_empty_keys(member)
+            for key, member in value.items()
+            if member is not None
+        }
+    return [*map(_drop_empty_keys, value)] if isinstance(value, list) else value
 
 
 def _align(objects: Sequence[RenderedObject], others: Sequence[RenderedObject]) -> Sequence[RenderedObject]:

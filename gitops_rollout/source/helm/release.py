@@ -106,6 +106,8 @@ class _ToolOptions:
     variables: tuple[str, ...] | None = None
     """The expressions that Flux substitutes in the output; None leaves the output unmarked."""
     warnings: tuple[Problem, ...] = ()
+    replaces_crds: bool = True
+    """If not, a CRD from a `crds` folder is only created."""
 
 
 @dataclass(frozen=True, slots=True)

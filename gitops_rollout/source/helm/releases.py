@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, reduce
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
@@ -28,6 +28,7 @@ from gitops_rollout.source.helm.archives import Budget, Chart
 from gitops_rollout.source.helm.chart_files import ChartFiles, read_chart_name
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.origins.argocd import read_application
+from gitops_rollout.source.helm.origins.differences import check_differences
 from gitops_rollout.source.helm.origins.flux import read_helm_release
 from gitops_rollout.source.helm.origins.inputs import append_digest, merge_values, read_values_files
 from gitops_rollout.source.helm.origins.lookup import GROUPS, Lookup
@@ -133,6 +134,7 @@ class Releases:
             self._add(read_release(item), item.file, item.document)
             return
         lookup.read_paths.clear()
+        lookup.differences.clear()
         manifest = lookup.find_origin(item, spec.origin)
         title = f"{spec.origin.kind} {spec.origin.name or item.name} in {lookup.read_paths[0]}"
         try:
@@ -140,6 +142,12 @@ class Releases:
                 release = read_helm_release(item, spec, spec.origin, manifest, lookup)
             else:
                 release = read_application(item, spec, manifest, lookup)
+            namespace, name = (text(at(manifest, "metadata", part)) for part in ("namespace", "name"))
+            is_published = (namespace, spec.origin.kind, name) in self._parser.chart_access.published
+            found = check_differences(
+                lookup.differences, spec.origin.ignore_fields, is_published=is_published
+            )
+            release = replace(release, tool=replace(release.tool, warnings=(*release.tool.warnings, *found)))
         except NotRendered as error:
             raise NotRendered(error.problem.code, f"{title}: {error}", error.problem.path) from None
         self._add(release, item.file, item.document, manifest, lookup.read_paths)

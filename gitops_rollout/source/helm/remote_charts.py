@@ -38,6 +38,8 @@ class ChartAccess:
     repositories: tuple[ChartRepository, ...] = ()
     recorded: Mapping[str, Digests] = field(default_factory=dict)
     """The digests on the output branch, by chart and version."""
+    published: frozenset[tuple[str, str, str]] = frozenset()
+    """The HelmReleases and Applications whose workloads are on that branch, by namespace, kind and name."""
 
     def find_repository(self, chart: RemoteChart) -> ChartRepository:
         """Return the most specific entry that allows a chart. Raises NotRendered."""

@@ -21,7 +21,11 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
-from gitops_rollout.source.helm.capabilities import warn_of_missing_apis
+from gitops_rollout.source.helm.capabilities import (
+    list_builtin_kinds,
+    select_builtin_kinds,
+    warn_of_missing_apis,
+)
 from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.objects import (
     RenderedObject,
@@ -30,7 +34,7 @@ from gitops_rollout.source.helm.objects import (
     find_differences,
     parse_output,
 )
-from gitops_rollout.source.helm.origins.variables import require_copied, restore_variables
+from gitops_rollout.source.helm.origins.variables import keep_quotes, require_copied, restore_variables
 from gitops_rollout.source.helm.release import NotRendered, Release
 from gitops_rollout.source.helm.runner import ChartInput, HelmError, HelmRunner
 from gitops_rollout.source.helm.versions import decouple_from_version
@@ -57,8 +61,13 @@ class Rendering:
         chart, warnings = _without_remote_schemas(given.chart)
         given = replace(given, chart=chart)
         check_aliases(self.helm, self.release, chart)
+        kinds = select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
+        objects, more = self._with_apis(kinds)._render_checked(given)
+        return objects, [*warnings, *more]
+
+    def _render_checked(self, given: ChartInput) -> tuple[list[RenderedObject], list[Problem]]:
         everything = self._run_helm(given)
-        warnings += self._check_hooks([found for found in everything if found.hooks])
+        warnings = self._check_hooks([found for found in everything if found.hooks])
         objects: Sequence[RenderedObject] = [found for found in everything if not found.hooks]
         for variant in probes.vary(given):
             _refuse_differences(objects, self._render_variant(variant))
@@ -66,8 +75,9 @@ class Rendering:
         if variables:
             require_copied(variables, given, objects, self._render_variant)
         warnings += self._check_lookups(given)
-        listed = self.release.spec.api_versions
-        warnings += warn_of_missing_apis(given, listed, objects, partial(self._render_with_apis, given))
+        warnings += warn_of_missing_apis(
+            given, self.release.spec, objects, partial(self._render_with_apis, given)
+        )
         pins = self.release.spec.pinned_versions
         pinned = probes.pin_versions(given, pins)
         if pinned != given:
@@ -75,18 +85,21 @@ class Rendering:
                 objects, self._render_variant(pinned), self.workload_kinds, {pin.name for pin in pins}
             )
             warnings += notes
+        if variables:
+            objects = keep_quotes(variables, given, objects, self._render_variant)
         objects = self.post_render(objects)
         if variables is not None:
             objects = [restore_variables(found, variables) for found in objects]
         if not objects:
             message = "the chart renders no object with these values"
             warnings.append(Problem(code="HELM_EMPTY", message=message))
-        warnings += self._find_unused_fields(chart, objects)
+        warnings += self._find_unused_fields(given.chart, objects)
         return [complete(found, self.release, self.workload_kinds) for found in objects], warnings
 
     def _render_unchecked(self, given: ChartInput) -> list[Json]:
         """Return the objects without the hooks, even if they differ each time. Raises NotRendered."""
-        everything = self._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
+        rendering = self._with_apis(list_builtin_kinds(self.release.spec.kube_version))
+        everything = rendering._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
         objects = self.post_render([found for found in everything if not found.hooks])
         if variables := self.release.tool.variables:
             objects = [restore_variables(found, variables) for found in objects]
@@ -130,10 +143,13 @@ class Rendering:
             return None
         return [found for found in parse_output(output, self.limits) if not found.hooks]
 
-    def _render_with_apis(self, given: ChartInput, apis: Sequence[str]) -> list[RenderedObject] | None:
+    def _with_apis(self, apis: Sequence[str]) -> "Rendering":
         spec = self.release.spec.model_copy(update={"api_versions": [*self.release.spec.api_versions, *apis]})
+        return replace(self, release=replace(self.release, spec=spec))
+
+    def _render_with_apis(self, given: ChartInput, apis: Sequence[str]) -> list[RenderedObject] | None:
         try:
-            return replace(self, release=replace(self.release, spec=spec))._render_variant(given)
+            return self._with_apis(apis)._render_variant(given)
         except NotRendered as error:
             if error.is_transient:
                 raise

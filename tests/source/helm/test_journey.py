@@ -3,12 +3,14 @@
 import json
 
 import pytest
+import yaml
 
 from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.programs import program
 from tests.project.checkout import ROOT
-from tests.source.helm.charts import BUMP, RELEASE, SERVING, SETTINGS, labelled_chart, release
+from tests.source.helm.charts import BUMP, RELEASE, SERVING, SETTINGS, chart, labelled_chart, release
+from tests.source.helm.origins import FLUX_SOURCE, document, helm_release, opt_in
 
 pytestmark = pytest.mark.slow
 
@@ -40,6 +42,57 @@ def test_a_bump_opens_no_gate_a_broken_chart_deletes_nothing_and_a_new_tag_rolls
     assert team("gate", "approve", "ms/chat", "-n", "serving").code == 0
     spec = team.published().partition("\nspec:")[2]
     assert ("vllm:0.10.2" in spec, "helm.sh/chart: llm-0.2.0" in spec) == (True, True)
+
+
+def helm_release_files(description, **spec):
+    in_git = {"chart": "charts/llm", "sourceRef": {"kind": "GitRepository", "name": "git"}}
+    git = document(FLUX_SOURCE, "GitRepository", "git", spec={"url": "https://git.example/specs"})
+    crd = document(
+        "apiextensions.k8s.io/v1",
+        "CustomResourceDefinition",
+        "as.example.com",
+        "",
+        spec={"group": description},
+    )
+    return chart(serving=SERVING) | {
+        "charts/llm/crds/crd.yaml": crd,
+        RELEASE: opt_in()
+        + helm_release(chart={"spec": in_git | {"reconcileStrategy": "Revision"}}, **spec)
+        + git,
+    }
+
+
+def test_crd_of_a_helm_release_is_upgraded_only_if_flux_would(tmp_path):
+    program("helm")
+    team = create_team(tmp_path)
+
+    def publish(description, **spec):
+        gitrepo.commit_files(team.source, "main", helm_release_files(description, **spec))
+        passed = team("once")
+        assert passed.code == 0, passed.err
+        (path,) = (path for path in gitrepo.paths(team.output) if "as.example.com" in path)
+        return yaml.safe_load(gitrepo.read(team.output, "main", path)), passed.out + passed.err
+
+    first, _ = publish("first")
+    assert first["metadata"]["annotations"]["kustomize.toolkit.fluxcd.io/ssa"] == "IfNotPresent"
+    second, said = publish("second")
+    assert (second, "CreateReplace" in said) == (first, True)
+    third, _ = publish("second", upgrade={"crds": "CreateReplace"})
+    assert (third["spec"], "IfNotPresent" in str(third)) == ({"group": "second"}, False)
+
+
+def test_unknown_field_refuses_only_a_release_that_is_not_published_yet(tmp_path):
+    program("helm")
+    team = create_team(tmp_path)
+
+    def run_with(**spec):
+        gitrepo.commit_files(team.source, "main", helm_release_files("first", **spec))
+        passed = team("once")
+        return passed.code, "spec.install.future" in passed.out + passed.err, len(team.gates())
+
+    assert run_with(install={"future": True}) == (3, True, 0)
+    assert run_with() == (0, False, 0)
+    assert run_with(install={"future": True}, values={"tag": "two"}) == (0, True, 1)
 
 
 def test_doctor_reports_a_missing_helm_and_the_next_pass_notices_a_new_one(tmp_path, monkeypatch):

@@ -8,6 +8,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import SourceSettings
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.semantics.flux_variables import Variables
 from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests.programs import program
@@ -31,22 +33,26 @@ IN_GIT = {
     "sourceRef": {"kind": "GitRepository", "name": "specs", "namespace": "flux"},
 }
 OWN = {"repoURL": f"{URL}.git", "targetRevision": "HEAD"}
+PUBLISHED = [("serving", "HelmRelease", "chat"), ("argocd", "Application", "chat")]
 FROM_SECRET = {"substituteFrom": [{"kind": "Secret", "name": "cluster"}]}
 
 
-def read(repo, files, template=ECHO):
+def read(repo, files, template=ECHO, published=()):
     git = document(
         FLUX_SOURCE, "GitRepository", "specs", "flux", spec={"url": URL, "ref": {"branch": "main"}}
     )
     repo.write(chart(main=template) | {"flux/sources.yaml": git} | files)
     reader = helm_reader(repo, builder=KustomizeRunner(Path(program("kustomize"))))
-    return repo.read(
-        replace(reader, parser=replace(reader.parser, chart_access=ChartAccess(SourceSettings(URL))))
-    )
+    access = ChartAccess(SourceSettings(URL), published=frozenset(published))
+    return repo.read(replace(reader, parser=replace(reader.parser, chart_access=access)))
 
 
-def flux(more="", **spec):
-    return {"specs/chat.yaml": opt_in() + helm_release(**{"chart": {"spec": IN_GIT}} | spec) + more}
+def flux(more="", ignored=(), **spec):
+    return {
+        "specs/chat.yaml": opt_in(ignoreFields=[*ignored])
+        + helm_release(**{"chart": {"spec": IN_GIT}} | spec)
+        + more
+    }
 
 
 def argocd(*others, **helm):
@@ -127,9 +133,17 @@ def test_application_may_come_from_an_application_set(repo):
         (flux(valuesFrom=[{"kind": "ConfigMap", "name": "elsewhere"}]), "not among the pipeline's objects"),
         (flux(upgrade={"preserveValues": True}), "preserveValues"),
         (flux(future=1), "spec.future"),
+        (flux(install={"remediation": {"future": 1}}), "spec.install.remediation.future"),
+        (flux(dependsOn=[{"name": "a"}, {"name": "b", "future": 1}]), "spec.dependsOn.future"),
+        (argocd(future=1), "spec.source.helm.future"),
+        (argocd() | {"charts/llm/.argocd-source.yaml": "helm: {future: 1}"}, "spec.source.helm.future"),
+        (
+            {"specs/chat.yaml": opt_in() + remote_release("oci://charts.example") + "  future: 1"},
+            "OCIRepository.spec.future",
+        ),
         (flux(valuesFrom={"kind": "ConfigMap", "name": "base"}), "spec.valuesFrom must be a list"),
         (argocd(valueFiles="gpu.yaml"), "helm.valueFiles must be a list"),
-        (argocd(OWN | {"valuesObject": {}}), "no field 'valuesObject'"),
+        (argocd(OWN | {"valuesObject": {}}), "spec.source.valuesObject is not reproduced"),
         (flux(postRenderers=[{"kustomize": {"patches": [{"path": "patch.yaml"}]}}]), "postRenderers"),
         (flux() | {"flux/sources.yaml": ""}, "no GitRepository specs"),
         (
@@ -165,6 +179,116 @@ def test_what_cannot_be_reproduced_is_refused_and_not_passed_on(repo, files, rea
     (problem,) = source.problems
     assert reason in problem.message
     assert (source.partly_unreadable, "chat" in objects(source)) == (True, False)
+
+
+@pytest.mark.slow
+def test_published_release_goes_on_with_an_unknown_field_but_not_with_misspelt_values(repo):
+    source = read(repo, flux(upgrade={"future": 1}), published=PUBLISHED)
+    (warning,) = source.warnings
+    assert (echoed(source)[1], "spec.upgrade.future" in warning.message) == ({"tag": "one"}, True)
+    ignoring = read(repo, flux(ignored=["spec.upgrade.future"], upgrade={"future": 1}))
+    assert (ignoring.problems, ignoring.warnings) == ((), ())
+    (problem,) = read(repo, flux(valeus={"tag": "two"}), published=PUBLISHED).problems
+    assert "`values`, misspelt" in problem.message
+
+
+def test_optional_values_that_the_cluster_lacks_can_be_ignored(repo):
+    entries = [{"kind": "Secret", "name": "hub", "optional": True}]
+    assert echoed(read(repo, flux(ignored=["spec.valuesFrom[0]"], valuesFrom=entries)))[1] == {"tag": "one"}
+
+
+def shadowed_target(ignored=()):
+    entry = {"kind": "ConfigMap", "name": "base", "valuesKey": "tag", "targetPath": "tag"}
+    base = document("v1", "ConfigMap", "base", data={"tag": "target"})
+    return flux(base, ignored, valuesFrom=[entry], values={"tag": "inline"})
+
+
+@pytest.mark.slow
+def test_target_path_that_flux_overrides_is_refused_and_changes_no_published_release(repo):
+    (problem,) = read(repo, shadowed_target()).problems
+    assert "spec.valuesFrom[0] is not reproduced" in problem.message
+    published = read(repo, {}, published=PUBLISHED)
+    assert (echoed(published)[1]["tag"], len(published.warnings)) == ("target", 1)
+    accepted = read(repo, shadowed_target(["spec.valuesFrom[0]"]), published=PUBLISHED)
+    assert (echoed(accepted)[1]["tag"], accepted.warnings) == ("inline", ())
+
+
+MOVE = "- {op: replace, path: /spec/ref/branch, value: staging}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("patch", "is_refused"),
+    [
+        ({"target": {"kind": "GitRepository"}, "patch": MOVE}, True),
+        ({"patch": "{kind: GitRepository, metadata: {name: specs}, spec: {url: other}}"}, True),
+        ({"target": {"kind": "GitRepository", "name": "other"}, "patch": MOVE}, False),
+        ({"target": {"kind": "GitRepository"}, "patch": "spec: {interval: 1h}"}, False),
+    ],
+)
+def test_chart_source_that_an_overlay_moves_is_refused(repo, patch, is_refused):
+    source = read(repo, flux() | {"staging/kustomization.yaml": kustomization("../flux", patches=[patch])})
+    assert ["staging/kustomization.yaml may patch" in found.message for found in source.problems] == [
+        True
+    ] * is_refused
+    assert read(repo, flux(ignored=["GitRepository.patches"])).problems == ()
+
+
+@pytest.mark.slow
+def test_edit_of_a_chart_that_flux_would_not_notice_gets_a_warning(repo):
+    assert read(repo, flux()).warnings == ()
+    (warning,) = read(repo, {}, config_map("a: edited")).warnings
+    assert "Flux waits for a new version" in warning.message
+    each_commit = flux(chart={"spec": IN_GIT | {"reconcileStrategy": "Revision"}})
+    assert read(repo, each_commit, config_map("a: edited")).warnings == ()
+
+
+@pytest.mark.slow
+def test_namespace_that_only_flux_would_create_gets_a_warning(repo):
+    spec = {"targetNamespace": "ai", "install": {"createNamespace": True}}
+    (warning,) = read(repo, flux(**spec)).warnings
+    assert "Namespace ai" in warning.message
+    assert read(repo, flux(document("v1", "Namespace", "ai", ""), **spec)).warnings == ()
+
+
+def test_inline_oci_repository_names_the_chart(repo):
+    inline = {"kind": "OCIRepository", "spec": {"url": "oci://charts.example/llm", "ref": {"tag": "1.2.3"}}}
+    (problem,) = read(repo, flux(chart=inline)).problems
+    assert "chartRepositories: [{url: oci://charts.example}]" in problem.message
+
+
+@pytest.mark.slow
+def test_application_set_with_two_sets_of_values_is_refused_until_the_unused_one_is_ignored(repo):
+    files = argocd(valuesObject={"size": 2})
+    own = {"spec": {"source": {"helm": {"valuesObject": {"cache": False}}}}}
+    template = yaml.safe_load(files["apps/chat.yaml"])
+    template["spec"]["source"] = template["spec"].pop("sources")[0]
+    spec = {"generators": [{"list": {"elements": [{}], "template": own}}], "template": template}
+    files["apps/chat.yaml"] = document(
+        "argoproj.io/v1alpha1", "ApplicationSet", namespace="argocd", spec=spec
+    )
+    field = "ApplicationSet.spec.template.spec.source.helm.valuesObject"
+    (problem,) = read(repo, files, published=PUBLISHED).problems
+    assert field in problem.message
+    ignoring = {"specs/chat.yaml": opt_in("Application", file="/apps/chat.yaml", ignoreFields=[field])}
+    assert echoed(read(repo, ignoring))[1] == {"tag": "one", "cache": False}
+
+
+@pytest.mark.slow
+def test_variable_stays_a_string_where_the_chart_quotes_it(repo):
+    template = (
+        "apiVersion: example.com/v1\nkind: Proxy\nmetadata: {name: proxy}\n"
+        "spec: {quoted: {{ quote .Values.tag }}, bare: {{ .Values.tag }} }\n---\n"
+        "apiVersion: v1\nkind: Secret\nmetadata: {name: hub}\nstringData: {pin: {{ quote .Values.tag }} }\n"
+    )
+    source = read_with_variable(repo, template)
+    assert (source.problems, source.warnings) == ((), ())
+    applied = {
+        name: yaml.safe_load(Variables({"DOMAIN": "8080"}).substitute(emit(value))[0])
+        for name, value in objects(source).items()
+    }
+    assert applied["proxy"]["spec"] == {"quoted": "8080", "bare": 8080}
+    assert applied["hub"]["stringData"] == {"pin": "8080"}
 
 
 def read_with_variable(repo, template):

@@ -11,6 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.source.application_sets import merge_patch
 from gitops_rollout.source.file_discovery import is_within
+from gitops_rollout.source.helm.origins.differences import find_unknown_fields
 from gitops_rollout.source.helm.origins.lookup import Lookup, unsupported
 from gitops_rollout.source.helm.origins.shapes import check_overrides, check_spec
 from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
@@ -39,11 +40,20 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         )
         folder = _resolve("", text(source.get("path")))
         source = _with_overrides(source, folder, name, lookup)
+    lookup.differences.extend(find_unknown_fields("Application", spec | {"sources": [*sources, source]}))
     helm = mapping(source.get("helm"))
     for field in sorted(source.keys() & {"plugin", "kustomize"}):
         raise unsupported(f"{field} of the Application's source", "only Helm's own options are applied")
 
-    environment = {"$": "$", "ARGOCD_APP_NAME": name, "ARGOCD_APP_NAMESPACE": namespace}
+    known = {
+        "NAME": name,
+        "NAMESPACE": namespace,
+        "PROJECT_NAME": spec.get("project"),
+        "SOURCE_PATH": source.get("path"),
+        "SOURCE_REPO_URL": source.get("repoURL"),
+        "SOURCE_TARGET_REVISION": source.get("targetRevision"),
+    }
+    environment = {"$": "$"} | {f"ARGOCD_APP_{key}": text(value) for key, value in known.items()}
     reader = _HelmSource(helm, None if remote else folder, sources, environment, lookup)
     stated: dict[str, object] = {
         "api_versions": [*own.api_versions, *map(text, sequence(helm.get("apiVersions")))]

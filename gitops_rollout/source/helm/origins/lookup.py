@@ -6,20 +6,24 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from typing import Protocol, runtime_checkable
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.chart_release_schema import ReleaseOrigin
 from gitops_rollout.api.spelling.choices import match_choice
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.load import load
+from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry
+from gitops_rollout.semantics.budget import Budget
+from gitops_rollout.semantics.paths import find_fields
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications, is_other_repository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import is_manifest
 from gitops_rollout.source.helm.chart_files import ChartFiles
+from gitops_rollout.source.helm.origins.differences import Difference, find_unknown_fields
 from gitops_rollout.source.helm.release import NotRendered, resolve_path
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import LoadContent
@@ -27,6 +31,12 @@ from gitops_rollout.source.symlinks import REGULAR
 
 GROUPS = {"HelmRelease": "helm.toolkit.fluxcd.io", "Application": "argoproj.io"}
 _SOURCE_GROUP = "source.toolkit.fluxcd.io"
+_ANY_NAME = "*"
+
+
+@runtime_checkable
+class _History(Protocol):
+    def changed_on_first_parent(self, head: str, path: str, most: int) -> tuple[str, ...]: ...
 
 
 def unsupported(path: str, reason: str) -> NotRendered:
@@ -44,6 +54,11 @@ class Lookup:
     load_content: LoadContent
     read_paths: list[str] = field(default_factory=list)
     """The files that were used so far."""
+    differences: list[Difference] = field(default_factory=list)
+    _generated: dict[tuple[str, int], list[Object]] = field(default_factory=dict)
+    """The Applications of each ApplicationSet, by file and document."""
+    _last_changes: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    _budget: Budget = field(default_factory=Budget)
 
     def find_named_items(self, release: SourceItem) -> list[SourceItem]:
         """Return the pipeline's documents that a ChartRelease names under `from`, even an invalid one."""
@@ -100,6 +115,13 @@ class Lookup:
         if any(spec.get(key) != specs[0].get(key) for spec in specs for key in ("url", "ref", "verify")):
             message = f"{first_few([path for path, _ in candidates])} differ in {kind} {name}; name one here"
             raise NotRendered("HELM_RELEASE_INVALID", message, "spec.from.sourceFile")
+        for target in (name, _ANY_NAME):
+            if patching := self._flux_source_files.get((f"{kind} patch", target)):
+                reason = (
+                    f"{first_few(patching)} may patch the url or ref in {candidates[0][0]}. If that patch is "
+                    f"for this cluster, let the pipeline build the patched {kind}"
+                )
+                self.differences.append(Difference(f"{kind}.patches", reason))
         return specs[0]
 
     def require_own_branch(self, path: str, url: str, revision: str) -> None:
@@ -109,7 +131,7 @@ class Lookup:
             return
         if is_other_repository(url, source.url):
             raise unsupported(path, "it is in another Git repository. Move those files into this one")
-        if revision.removeprefix("refs/heads/") not in ("", "HEAD", source.branch):
+        if not _is_branch(revision, source.branch):
             raise unsupported(
                 path, f"it follows {revision[:60]!r}, but the pipeline reads the branch {source.branch}"
             )
@@ -122,6 +144,18 @@ class Lookup:
 
     def exists(self, path: str) -> bool:
         return self.files.repository.tree(self.files.commit, path) is not None
+
+    def changed_after(self, folder: str, file: str) -> bool:
+        """Return whether a folder has changed since one of its files last did; False without a history."""
+        repository, commit = self.files.repository, self.files.commit
+        if folder not in self._last_changes and isinstance(repository, _History):
+            path = posixpath.join(folder, file)
+            self._last_changes[folder] = repository.changed_on_first_parent(commit, path, 1)
+        earlier = self._last_changes.get(folder, ())
+        return any(
+            self.files.repository.tree(old, folder) != self.files.repository.tree(commit, folder)
+            for old in earlier
+        )
 
     def read(self, path: str) -> bytes:
         self.read_paths.append(path)
@@ -143,22 +177,47 @@ class Lookup:
         return with_at(load_single_or_none(raw), ("metadata", "namespace"), item.namespace)
 
     def _search_file(self, path: str, kind: str, name: str) -> list[Object]:
-        documents = self.read_documents(path)
+        found = []
         failure = None
-        source = self.parser.chart_access.source
-        for value in [
-            value for value in documents if (kind, value.get("kind")) == ("Application", "ApplicationSet")
-        ]:
+        for index, value in enumerate(self.read_documents(path)):
+            if (kind, value.get("kind")) != ("Application", "ApplicationSet"):
+                found += [value] if _identify(value) == (kind, name) else []
+                continue
             try:
-                documents += generate_applications(
-                    value, self.files.repository, self.files.commit, source.url if source else ""
-                )
+                members = [each for each in self._generate(path, index, value) if _identify(each)[1] == name]
             except NotGenerated as error:
                 failure = unsupported(f"the ApplicationSet in {path}", str(error))
-        found = [value for value in documents if _identify(value) == (kind, name)]
+                continue
+            if members:
+                self._check_application_set(value)
+            found += members
         if failure and not found:
             raise failure
         return found
+
+    def _generate(self, path: str, index: int, value: Object) -> list[Object]:
+        if (path, index) not in self._generated:
+            source = self.parser.chart_access.source
+            self._generated[path, index] = generate_applications(
+                value, self.files.repository, self.files.commit, source.url if source else "", self._budget
+            )
+        return self._generated[path, index]
+
+    def _check_application_set(self, value: Object) -> None:
+        self.differences.extend(find_unknown_fields("ApplicationSet", value.get("spec"), "ApplicationSet."))
+        generators = at(value, "spec", "generators")
+        source = self.parser.chart_access.source
+        for _, git in find_fields(generators, ("git",)):
+            if source and source.url and not _is_branch(text(at(git, "revision")), source.branch):
+                reason = f"the generator's files are read from the branch {source.branch}"
+                self.differences.append(Difference("ApplicationSet.spec.generators.git.revision", reason))
+        # Earlier releases merged the two, so neither result can be published unasked.
+        path = "spec.source.helm.valuesObject"
+        overrides = (at(own, *path.split(".")) for _, own in find_fields(generators, ("template",)))
+        if at(value, "spec", "template", *path.split(".")) and any(overrides):
+            reason = "Argo CD drops it wherever a generator has its own"
+            field = f"ApplicationSet.spec.template.{path}"
+            self.differences.append(Difference(field, reason, refuses_published=True))
 
     @cached_property
     def _by_name(self) -> dict[tuple[str, str, str], list[SourceItem]]:
@@ -175,7 +234,7 @@ class Lookup:
             is_readable = entry.mode in REGULAR and (entry.size or 0) <= self.parser.limits.file_bytes
             if not is_readable or not is_manifest(entry) or "/." in f"/{entry.path}":
                 continue
-            key = f"flux-sources-{self.parser.cache_key}-{entry.oid}"
+            key = f"flux-sources-and-patches-{self.parser.cache_key}-{entry.oid}"
             if (cached := self.parser.cache.get(key)) is None:
                 cached = json.dumps(sorted(set(self._list_flux_sources(entry)))).encode()
                 self.parser.cache.put(key, cached)
@@ -187,6 +246,24 @@ class Lookup:
         for raw in re.split(rb"(?m)^---(?=\s)", self.files.repository.blob(entry.oid)):
             if f"{_SOURCE_GROUP}/v".encode() in raw:
                 yield _identify(load_single_or_none(raw, self.parser.limits))
+            if b"patches" in raw and b"Repository" in raw:
+                yield from _list_patched(load_single_or_none(raw, self.parser.limits))
+
+
+def _list_patched(kustomization: Json) -> Iterator[tuple[str, str]]:
+    """Yield the sources whose address a kustomization or a Flux Kustomization may patch."""
+    for path in (("patches",), ("patchesJson6902",), ("patchesStrategicMerge",), ("spec", "patches")):
+        for patch in sequence(at(kustomization, *path)):
+            body = text(at(patch, "patch") or patch)
+            kind, name = _identify(load_single_or_none(body.encode(), Limits()))
+            if target := at(patch, "target"):
+                kind, name = text(at(target, "kind")), text(at(target, "name"))
+            if kind.endswith("Repository") and (not body or re.search(r"\b(url|ref)\b", body)):
+                yield f"{kind} patch", name if re.fullmatch(r"[-\w]+", name) else _ANY_NAME
+
+
+def _is_branch(revision: str, branch: str) -> bool:
+    return revision.removeprefix("refs/heads/") in ("", "HEAD", branch)
 
 
 def _identify(value: Json) -> tuple[str, str]:

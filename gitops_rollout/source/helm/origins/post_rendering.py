@@ -1,4 +1,4 @@
-"""Apply a HelmRelease's `postRenderers` and `commonMetadata` to helm's output."""
+"""Apply a HelmRelease's `postRenderers`, `commonMetadata` and policy for CRDs to helm's output."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -13,6 +13,8 @@ from gitops_rollout.source.helm.release import NotRendered, _ToolOptions
 from gitops_rollout.source.kustomize.folders import KustomizeFolder, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 
+APPLY_POLICY = "kustomize.toolkit.fluxcd.io/ssa"
+CREATE_ONLY = "IfNotPresent"
 _FOLDER = KustomizeFolder("", "kustomization.yaml", {})
 
 
@@ -20,6 +22,12 @@ def post_render(
     parser: CachedParser, tool: _ToolOptions, objects: Sequence[RenderedObject]
 ) -> Sequence[RenderedObject]:
     """Raises NotRendered."""
+    # Flux applies the `crds` folders itself, before it renders the templates.
+    crds = [found for found in objects if found.is_in_crds_folder]
+    objects = [found for found in objects if not found.is_in_crds_folder]
+    if not tool.replaces_crds:
+        path = ("metadata", "annotations", APPLY_POLICY)
+        crds = [replace(found, value=with_at(found.value, path, CREATE_ONLY)) for found in crds]
     for fields in tool.kustomizations:
         objects = _kustomize(parser, fields, objects) if objects else ()
     for section in ("labels", "annotations"):
@@ -28,7 +36,7 @@ def post_render(
                 replace(found, value=with_at(found.value, ("metadata", section, name), value))
                 for found in objects
             ]
-    return objects
+    return [*crds, *objects]
 
 
 def _kustomize(
