@@ -26,7 +26,7 @@ from gitops_rollout.onboarding.policies import (
     read_as_workloads,
 )
 from gitops_rollout.onboarding.proposal import canary, layout
-from gitops_rollout.onboarding.proposal.capacity import fit_capacity
+from gitops_rollout.onboarding.proposal.capacity import _avoid_conflicts, fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
 from gitops_rollout.onboarding.proposal.home import describe_home, place_of
 from gitops_rollout.onboarding.proposal.order import order_production
@@ -499,13 +499,7 @@ class _Planner:
         )
         options = {
             key: [
-                fit_capacity(
-                    source,
-                    cluster,
-                    option,
-                    self.request.spare_gpus,
-                    accepts_downtime=self.request.accepts_downtime,
-                )
+                self._fit(source, cluster, option)
                 for option in canary.list_options(finder, key, capabilities)
             ]
             for key in unproposed
@@ -535,6 +529,13 @@ class _Planner:
         )
         self._explain_hand_over(replace(review, source=proposed), cluster)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
+
+    def _fit(self, source: Source, cluster: ClusterFacts, option: canary.Canary) -> canary.Canary:
+        request = self.request
+        fitted = fit_capacity(
+            source, cluster, option, request.spare_gpus, accepts_downtime=request.accepts_downtime
+        )
+        return fitted if request._refuses_downtime else _avoid_conflicts(source, cluster, option, fitted)
 
     def _describe_choice(
         self,

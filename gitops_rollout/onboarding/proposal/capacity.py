@@ -1,10 +1,14 @@
-"""Limit a Parallel canary to the spare GPUs, and explain the choice. Downtime needs the user's consent."""
+"""Fit a Parallel canary to the spare GPUs, and to pods that cannot run beside each other.
+
+For a lack of GPUs, downtime needs the user's consent. For such pods, it is proposed unless it was refused.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.policy.amounts import Amount
+from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.strategy import _STOP_FIRST, Capacity, Strategy
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
@@ -14,9 +18,11 @@ from gitops_rollout.onboarding.proposal.canary import Canary, with_running_count
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size, can_limit, surge_size
+from gitops_rollout.passthrough.deployment_names import _find_targeting
 from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
+from gitops_rollout.source.lint.second_graph import describe_conflicts
 from gitops_rollout.source.parsed_source import Source
 
 _UNKNOWN = "Capacity: not limited, because no node or quota that you may read shows its free GPUs."
@@ -39,10 +45,48 @@ def fit_capacity(
         return replace(fitted, needs_downtime=would_help and bool(fitted.lacks_room))
     if not would_help:
         return _with_note(fitted, "No downtime: it is only for a fixed single replica without a spare GPU.")
+    stopping = _stop_first(source, canary)
+    return _with_note(stopping, "Capacity: stable stops first, so nothing serves while a new revision loads.")
+
+
+def _avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitted: Canary) -> Canary:
+    """Return `fitted`, unless stable's pods are in the way of new ones, and stopping them first helps."""
+    if not canary.is_parallel or fitted.capacity.accepts_downtime:
+        return fitted
+    conflicts = _list_conflicts(source, cluster, fitted)
+    kind = source.kinds[canary.key.kind].under(Strategy.PARALLEL)
+    if not conflicts:
+        return fitted
+    if _may_stop_first(source, cluster, canary):
+        options = [_stop_first(source, canary)]
+        effect = "nothing serves while a new revision loads"
+    else:
+        limited = _list_limited(kind, source.specs[canary.key], canary)
+        options = [option for option in limited if option.capacity.forbids_surge]
+        effect = "one replica is missing while each new one loads"
+    for option in options:
+        remaining = _list_conflicts(source, cluster, option)
+        if solved := [conflict for conflict in conflicts if conflict not in remaining]:
+            alternative = f"With --no-accept-downtime, both would run, but {solved[0]}."
+            return _with_note(option, f"Stable stops first, so {effect}. {alternative}")
+    return fitted
+
+
+def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> list[str]:
+    key = canary.key
+    policy = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, capacity=canary.capacity)
+    claims = cluster.optional_in("PersistentVolumeClaim", key.namespace)
+    targeting = () if canary.keeps_name else _find_targeting(source, key)
+    return [
+        *describe_conflicts(source, key, policy, claims),
+        *(f"{found.kind}/{found.name} would lose its target" for found in targeting),
+    ]
+
+
+def _stop_first(source: Source, canary: Canary) -> Canary:
     stopping = replace(canary, capacity=_STOP_FIRST, steps=canary.steps[-1:], surge=Size(), lacks_room=False)
     objects = source.kinds[canary.key.kind].under(Strategy.RECREATE).parallel
-    stopping = replace(stopping, keeps_name=objects is not None and objects.keeps_name())
-    return _with_note(stopping, "Capacity: stable stops first, so nothing serves while a new revision loads.")
+    return replace(stopping, keeps_name=objects is not None and objects.keeps_name())
 
 
 def _may_stop_first(source: Source, cluster: ClusterFacts, canary: Canary) -> bool:

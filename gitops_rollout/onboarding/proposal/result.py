@@ -56,6 +56,7 @@ class Request:
     sync_clusters: Mapping[str, Object] = field(default_factory=dict)
     """The setting `syncCluster` by pipeline, with "" as in `clusters`."""
     home: HomeChoice = field(default_factory=HomeChoice)
+    _refuses_downtime: bool = False
 
     @property
     def pipelines(self) -> Sequence[Pipeline]:
