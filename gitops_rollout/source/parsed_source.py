@@ -202,8 +202,8 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
 
     @cached_property
     def mentioning_deployments(self) -> list[ObjectKey]:
-        """The objects that may refer to a Deployment."""
-        return [key for key in sorted(self) if b"eploy" in self.raw(key)]
+        """The objects that may refer to a Deployment, or to any workload as their target."""
+        return [key for key in sorted(self) if b"eploy" in self.raw(key) or b"argetRef" in self.raw(key)]
 
     def neighbours(self, namespace: str) -> Neighbours:
         return self._neighbours.get(namespace) or Neighbours()

@@ -20,9 +20,8 @@ def role(resource):
     return manifest("rbac.authorization.k8s.io/v1", "Role", "restart", {}) | {"rules": rules}
 
 
-def scaler(**target):
-    reference = {"kind": "Deployment", "name": "chat", **target}
-    return manifest("autoscaling.k8s.io/v1", "VerticalPodAutoscaler", "size", {"targetRef": reference})
+def scaler(kind="Sizer", **target):
+    return manifest("example.com/v1", kind, "size", {"sizeTargetRef": {"name": "chat", **target}})
 
 
 def validate(folder, *objects, replicas=1, **policy):
@@ -44,6 +43,9 @@ def validate(folder, *objects, replicas=1, **policy):
         (role("deployments/scale"), 1),
         (role("configmaps"), 0),
         (scaler(), 1),
+        (scaler() | {"spec": {"targetRefs": [{"kind": "Deployment", "name": "chat"}]}}, 1),
+        (scaler() | {"spec": {"targetRefs": [{"kind": "Service", "name": "chat"}]}}, 0),
+        (scaler("HTTPScaledObject"), 0),
         (scaler(namespace="other"), 0),
     ],
 )
@@ -67,11 +69,54 @@ def test_recreate_ignores_nothing_silently(tmp_path, fields, code):
 
 
 def test_init_keeps_the_name_where_the_only_replica_stops_first(user):
-    user.has({"specs/chat.yaml": dump(deployment("vllm/vllm-openai:v0.11.0"), scaler())})
+    user.has(
+        {
+            "specs/chat.yaml": dump(
+                deployment("vllm/vllm-openai:v0.11.0"), job("kubectl", "logs", "deploy/chat")
+            )
+        }
+    )
     (proposed,) = user.init("--spare-gpus", "1")["workloads"]
-    assert "VerticalPodAutoscaler/size names this Deployment" in str(proposed["notes"])
+    assert "CronJob/nightly names this Deployment" in str(proposed["notes"])
 
     (proposed,) = user.init("--accept-downtime", "--spare-gpus", "0")["workloads"]
     policy = user.policy(proposed)
     assert (policy["strategy"], policy.keys() & {"renames", "capacity"}) == ("Recreate", set())
-    assert "VerticalPodAutoscaler" not in str(proposed["notes"])
+    assert "CronJob" not in str(proposed["notes"])
+
+
+def conflicting(case, replicas=1):
+    chat = deployment("vllm/vllm-openai:v0.11.0", replicas=replicas)
+    pod = chat["spec"]["template"]["spec"]
+    if case == "strategy":
+        chat["spec"]["strategy"] = {"type": "Recreate"}
+    elif case == "port":
+        pod["hostNetwork"] = True
+    elif case == "claim":
+        pod["volumes"] = [{"name": "weights", "persistentVolumeClaim": {"claimName": "weights"}}]
+    claim = manifest("v1", "PersistentVolumeClaim", "weights", {"accessModes": ["ReadWriteOnce"]})
+    return {"specs/chat.yaml": dump(chat, scaler() if case == "target" else claim)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", ["strategy", "port", "claim", "target"])
+def test_init_proposes_recreate_where_two_revisions_cannot_run_together(user, case):
+    user.has(conflicting(case))
+    (proposed,) = user.init()["workloads"]
+    assert user.policy(proposed)["strategy"] == "Recreate"
+    codes = {warning["code"] for warning in user("validate", "specs", "-o", "json").json["warnings"]}
+    assert not codes & {"SECOND_OBJECT", "GRAPH_RENAMED"}
+
+
+@pytest.mark.slow
+def test_init_proposes_no_downtime_that_was_refused(user):
+    user.has(conflicting("claim"))
+    (proposed,) = user.init("--no-accept-downtime")["workloads"]
+    assert user.policy(proposed)["strategy"] == "Parallel"
+
+
+@pytest.mark.slow
+def test_init_proposes_no_surge_where_each_replica_needs_a_node_of_its_own(user):
+    user.has(conflicting("port", replicas=4))
+    (proposed,) = user.init()["workloads"]
+    assert user.policy(proposed)["capacity"] == {"maxSurge": 0, "maxUnavailable": 1}

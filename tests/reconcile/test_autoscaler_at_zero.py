@@ -7,10 +7,24 @@ from tests.reconcile.support.deployments import dump, list_pods
 from tests.reconcile.support.single_replica import open_owner
 from tests.takeover.team import manifest
 
+SCALERS = {
+    "ScaledObject": ("keda.sh/v1alpha1", {"minReplicaCount": 0, "maxReplicaCount": 1}),
+    "HTTPScaledObject": ("http.keda.sh/v1alpha1", {"replicas": {"min": 0, "max": 1}}),
+}
+
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("tag", "woken"), [("new", "new"), ("garbage", "old")])
-def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(tmp_path, monkeypatch, tag, woken):
+@pytest.mark.parametrize(
+    ("tag", "woken", "kind"),
+    [
+        pytest.param("new", "new", "ScaledObject", id="new-new"),
+        pytest.param("garbage", "old", "ScaledObject", id="garbage-old"),
+        pytest.param("new", "new", "HTTPScaledObject", id="http"),
+    ],
+)
+def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(
+    tmp_path, monkeypatch, tag, woken, kind
+):
     counts = {"chat": 0}
 
     def list_scaled_pods(value):
@@ -18,12 +32,13 @@ def test_autoscaler_wakes_the_last_revision_that_was_approved_and_sound(tmp_path
         return list_pods(value)
 
     def target():
-        return owner.cluster().listed("", "ScaledObject", "", {})[0]["spec"]["scaleTargetRef"]["name"]
+        return owner.cluster().listed("", kind, "", {})[0]["spec"]["scaleTargetRef"]["name"]
 
     monkeypatch.setattr(clients, "list_pods", list_scaled_pods)
-    scaler = {"scaleTargetRef": {"name": "chat"}, "minReplicaCount": 0, "maxReplicaCount": 1}
+    version, limits = SCALERS[kind]
+    scaler = {"scaleTargetRef": {"name": "chat"}, **limits}
     with open_owner(tmp_path, monkeypatch) as owner:
-        owner.commit({"specs/keda.yaml": dump(manifest("keda.sh/v1alpha1", "ScaledObject", "chat", scaler))})
+        owner.commit({"specs/keda.yaml": dump(manifest(version, kind, "chat", scaler))})
         owner.adopt(None, replicasFrom="Cluster", steps=["100%"])
         owner.write(tag, None)
         owner.run_until(owner.gates)

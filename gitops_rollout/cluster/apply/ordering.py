@@ -22,7 +22,7 @@ _RANKS = (
     (),  # all other kinds, including the workloads
     ("Service", "InferencePool", "ModelServer", "ReferenceGrant"),
     ("HTTPRoute", "GRPCRoute", "Ingress", "ModelRoute"),
-    ("HorizontalPodAutoscaler", "ScaledObject", "PodDisruptionBudget"),
+    ("HorizontalPodAutoscaler", "ScaledObject", "HTTPScaledObject", "PodDisruptionBudget"),
     ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"),
 )
 """The kinds in apply order. Each row is one rank."""

@@ -27,6 +27,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import autoscaling, graphs
 from gitops_rollout.traffic.pools import owner_labels
 
+_SKIPS_SCALING = "httpscaledobject.keda.sh/skip-scaledobject-creation"
 _NOT_FROM_OUTPUT = (
     "{} scales it, but the cluster does not have this autoscaler's published version. If no sync is pending, "
     "add it to the source of this pipeline (with `others: Publish`): it has to move to each new object"
@@ -58,9 +59,11 @@ def _list_autoscalers(list_objects: ListObjects, namespace: str) -> Listed:
     found: list[Object] = []
     for kind, api_version in targets.API_VERSIONS.items():
         listed = list_objects(api_version, kind, namespace, {})
-        if isinstance(listed, Unreadable):
+        # Earlier releases granted no right to read this kind, so it is needed only where it is in use.
+        is_needed = kind != targets._HTTP_SCALED_OBJECT or any(_is_owned(each, kind) for each in found)
+        if isinstance(listed, Unreadable) and is_needed:
             return listed
-        found += [{**autoscaler, "kind": kind} for autoscaler in listed]
+        found += [{**autoscaler, "kind": kind} for autoscaler in or_empty(listed)]
     return tuple(found)
 
 
@@ -206,9 +209,17 @@ class _Evaluator:
 
 
 def _belongs_to_keda(autoscaler: Object) -> bool:
-    """Return whether this is the HorizontalPodAutoscaler through which a ScaledObject acts."""
-    owners = sequence(at(autoscaler, "metadata", "ownerReferences"))
-    return any(at(owner, "kind") == targets.SCALED_OBJECT for owner in owners)
+    """Return whether one of KEDA's objects acts through this autoscaler, or leaves the scaling to another."""
+    is_passive = at(autoscaler, "metadata", "annotations", _SKIPS_SCALING) == "true"
+    return _is_owned(autoscaler, *targets._KEDA_KINDS) or (
+        is_passive and autoscaler.get("kind") == targets._HTTP_SCALED_OBJECT
+    )
+
+
+def _is_owned(autoscaler: Object, *kinds: str) -> bool:
+    return any(
+        at(owner, "kind") in kinds for owner in sequence(at(autoscaler, "metadata", "ownerReferences"))
+    )
 
 
 def _display_name(autoscaler: Object) -> str:

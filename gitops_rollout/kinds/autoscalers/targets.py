@@ -1,4 +1,4 @@
-"""Read and rewrite the targets of a HorizontalPodAutoscaler, a ScaledObject or an AutoscalingPolicy.
+"""Read and rewrite the targets of a HorizontalPodAutoscaler, KEDA's autoscalers or an AutoscalingPolicy.
 
 A target is a ModelServing, or the scaling adapter that Dynamo's operator creates for a component of a graph.
 An autoscaler that was rewritten for a rollout carries the user's spec in an annotation, so that it can be
@@ -17,13 +17,19 @@ from gitops_rollout.kinds.values import read_count, without
 
 HPA = "HorizontalPodAutoscaler"
 SCALED_OBJECT = "ScaledObject"
+_HTTP_SCALED_OBJECT = "HTTPScaledObject"
 API_VERSIONS = {
     HPA: "autoscaling/v2",
     SCALED_OBJECT: "keda.sh/v1alpha1",
+    _HTTP_SCALED_OBJECT: "http.keda.sh/v1alpha1",
     "AutoscalingPolicy": "workload.serving.volcano.sh/v1alpha1",
     "AutoscalingPolicyBinding": "workload.serving.volcano.sh/v1alpha1",  # up to Kthena v0.4
 }
 """The kinds of autoscaler, each with the API version in which it is read from a cluster."""
+_VERTICAL = "VerticalPodAutoscaler"
+_FOLLOWING_KINDS = (*API_VERSIONS, _VERTICAL)
+"""The kinds whose target follows a workload from one revision's object to the next."""
+_KEDA_KINDS = (SCALED_OBJECT, _HTTP_SCALED_OBJECT)
 ADAPTER = "DynamoGraphDeploymentScalingAdapter"
 FOLLOWS = "gitops-rollout.io/follows"
 """The annotation with the workload, as KIND/NAME, for which a Service's selector is rewritten."""
@@ -73,17 +79,25 @@ def find_targets(autoscaler: Object) -> Iterator[Target]:
         reference = _value_at(spec, path)
         if not (name := text(at(reference, "name"))):
             continue
-        maximum = at(section, high)
+        maximum = at(section, *high)
         yield Target(
             path,
             text(at(reference, "namespace")),
             # Kthena's autoscaler assumes a ModelServing, and Kubernetes and KEDA a Deployment.
-            text(at(reference, "kind")) or ("Deployment" if kind in (HPA, SCALED_OBJECT) else "ModelServing"),
+            text(at(reference, "kind")) or ("Deployment" if kind in (HPA, *_KEDA_KINDS) else "ModelServing"),
             name,
             scales_roles,
-            read_count(at(section, low), 0),
-            maximum if isinstance(maximum, int) else _KEDA_MAXIMUM if kind == SCALED_OBJECT else None,
+            read_count(at(section, *low), 0),
+            maximum if isinstance(maximum, int) else _KEDA_MAXIMUM if kind in _KEDA_KINDS else None,
         )
+
+
+def _find_followed(autoscaler: Object) -> Iterator[Target]:
+    """Also yield the target of a VerticalPodAutoscaler. Like one that scales roles, it sets no count."""
+    yield from find_targets(autoscaler)
+    if autoscaler.get("kind") == _VERTICAL:
+        kind, name = (text(at(autoscaler, "spec", "targetRef", field)) for field in ("kind", "name"))
+        yield Target(("targetRef",), "", kind, name, scales_roles=True, minimum=0, maximum=None)
 
 
 def _iter_references(spec: Json) -> Iterator[tuple[Path, Json, bool]]:
@@ -97,8 +111,12 @@ def _iter_references(spec: Json) -> Iterator[tuple[Path, Json, bool]]:
         yield (*path, "target", "targetRef"), section, bool(at(section, "target", "subTargets"))
 
 
-def _limit_fields(kind: str) -> tuple[str, str]:
-    return ("minReplicaCount", "maxReplicaCount") if kind == SCALED_OBJECT else ("minReplicas", "maxReplicas")
+def _limit_fields(kind: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    if kind == _HTTP_SCALED_OBJECT:
+        return ("replicas", "min"), ("replicas", "max")
+    if kind == SCALED_OBJECT:
+        return ("minReplicaCount",), ("maxReplicaCount",)
+    return ("minReplicas",), ("maxReplicas",)
 
 
 def section_of(autoscaler: Object, target: Target) -> Object:
@@ -121,15 +139,15 @@ def with_minimum(autoscaler: Object, target: Target, replicas: int) -> Object:
     low, _ = _limit_fields(text(autoscaler.get("kind")))
     # KEDA goes down to `idleReplicaCount` whatever the minimum is.
     section = without(section_of(autoscaler, target), ("idleReplicaCount",))
-    return with_section(autoscaler, target, {**section, low: min(replicas, target.maximum or replicas)})
+    return with_section(autoscaler, target, with_at(section, low, min(replicas, target.maximum or replicas)))
 
 
 def with_limits(autoscaler: Object, target: Target, minimum: int, maximum: int) -> Object:
     """Replace a target's limits. A HorizontalPodAutoscaler without a minimum is read as having 0."""
     low, high = _limit_fields(text(autoscaler.get("kind")))
-    section = {**section_of(autoscaler, target), low: minimum, high: maximum}
+    section = with_at(with_at(section_of(autoscaler, target), low, minimum), high, maximum)
     is_default = not minimum and autoscaler.get("kind") == HPA
-    return with_section(autoscaler, target, without(section, (low,)) if is_default else section)
+    return with_section(autoscaler, target, without(section, low) if is_default else section)
 
 
 def with_source_spec(rewritten: Object, original: Object) -> Object:

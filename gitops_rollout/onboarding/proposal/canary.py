@@ -15,6 +15,7 @@ from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.cluster.observe.autoscalers import _belongs_to_keda
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
 from gitops_rollout.kinds.modelserving.guarantees import advise_on_role_updates
@@ -34,7 +35,7 @@ from gitops_rollout.onboarding.proposal.service_routes import (
 )
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
-from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
+from gitops_rollout.passthrough.deployment_names import _find_targeting, warn_of_named_deployment
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
@@ -288,7 +289,12 @@ def _autoscalers(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Ite
         for found in source.passthrough
         if found.kind in targets.API_VERSIONS
     )
-    live = ((namespace_of(value), value) for value in cluster.of_kind(*targets.API_VERSIONS))
+    # KEDA's objects act through others that they generate.
+    live = (
+        (namespace_of(value), value)
+        for value in cluster.of_kind(*targets.API_VERSIONS)
+        if not _belongs_to_keda(value)
+    )
     for namespace, autoscaler in (*written, *live):
         for target in targets.find_targets(autoscaler):
             scaled = WorkloadKey(target.namespace or namespace, target.kind, target.name)
@@ -420,6 +426,7 @@ def _rename_objections(
     source = forecast.source
     gateway = source.policy(key).policy.gateway
     yield from (warning.message for warning in forecast.warnings(key, source, renames=True, gateway=gateway))
+    yield from (problem.message for problem in _find_targeting(source, key).values())
     written = {(found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace}
     for kind, name in set(_autoscalers(source, cluster, key)) - written:
         yield f"{kind} {name} exists only in the cluster, so it cannot follow a new name. Commit it"

@@ -16,6 +16,7 @@ from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.cluster.observe.senders import LiveSenders
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.bypasses import warn_of_bypasses
+from gitops_rollout.passthrough.deployment_names import _find_targeting
 from gitops_rollout.passthrough.followed_services import forecast_under, list_addresses
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector
@@ -33,6 +34,7 @@ from gitops_rollout.reconcile.rules.targets import RevisionTargets
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import wanted_route
@@ -146,6 +148,12 @@ def _guard_rollout(
     holds = [_await_change(str(stranded.sender), stranded) for stranded in all_stranded]
     holds += filter(None, [found.find_unseen_route()])
     holds += [_await_change(str(stale.selector), stale) for stale in senders.stale if stale.cuts_off]
+    targeting = _find_targeting(snapshot.source, inputs.key) if _renames(state, inputs) else {}
+    for found_key, problem in targeting.items():
+        name = f"{found_key.kind}/{found_key.name}"
+        message = f"the removal of {name}, which would lose its target when the workload is renamed"
+        holds.append(Hold(HoldKind.STABLE_NEEDED, message, (name,), remedy=f"Remove {name}"))
+        notes.append(problem)
     for obstacle in stalled:
         if obstacle.is_stable and obstacle.is_observed and not targets_former_stable(state):
             remedy = f"Run `{obstacle.fix_command}`"
@@ -165,6 +173,12 @@ def _guard_rollout(
     return replace(
         planned, notes=(*planned.notes, *notes), watches_cluster=planned.watches_cluster or reads_cluster
     )
+
+
+def _renames(state: State, inputs: PlanInput) -> bool:
+    """Return whether the offered revision would retire the object with the workload's own name."""
+    stable, offered = (state.graph(revision) for revision in (state.stable, state.offered))
+    return stable is not None and offered is not None and stable.name == inputs.key.name != offered.name
 
 
 def _await_change(name: str, obstacle: Stranded | StaleSelector) -> Hold:
