@@ -173,7 +173,7 @@ def test_built_deployment_gets_a_canary_without_an_edit(user, files):
     assert "deploy/chat" in user("status").out
 
 
-def test_obstacles_to_a_second_pod_are_named_and_downtime_is_only_offered(user):
+def test_obstacles_to_a_second_pod_are_named_if_downtime_is_refused(user):
     container = {**VLLM, "ports": [{"containerPort": 8000, "hostPort": 8000}]}
     server = deployment(container=container, strategy={"type": "Recreate"})
     server["spec"]["template"]["spec"]["volumes"] = [
@@ -181,7 +181,7 @@ def test_obstacles_to_a_second_pod_are_named_and_downtime_is_only_offered(user):
     ]
     claim = {**service(), "kind": "PersistentVolumeClaim", "spec": {"accessModes": ["ReadWriteOnce"]}}
     user.has({"specs/chat.yaml": documents(server, service(), claim)})
-    (workload,) = user.init()["workloads"]
+    (workload,) = user.init("--no-accept-downtime")["workloads"]
     warnings = [warning["message"] for warning in user("validate", "specs", "-o", "json").json["warnings"]]
     for lines in (workload["notes"], warnings):
         offers = " ".join(line for line in lines if "downtime: Accepted" in line)

@@ -165,7 +165,7 @@ AcceptDowntime = Annotated[
         "--accept-downtime/--no-accept-downtime",
         None,
         _POLICY,
-        "Stop a single replica first if no GPU is spare (default: ask in a terminal)",
+        "Stop a single replica first if a second cannot run (default: ask in a terminal if GPUs are short)",
     ),
 ]
 Automatic = Annotated[

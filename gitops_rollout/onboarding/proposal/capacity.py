@@ -23,7 +23,7 @@ from gitops_rollout.rollout.strategies.parallel.downtime import undividable_work
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
 from gitops_rollout.source.lint.second_graph import describe_conflicts
-from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _UNKNOWN = "Capacity: not limited, because no node or quota that you may read shows its free GPUs."
 
@@ -65,22 +65,21 @@ def _avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitt
         options = [option for option in limited if option.capacity.forbids_surge]
         effect = "one replica is missing while each new one loads"
     for option in options:
-        remaining = _list_conflicts(source, cluster, option)
-        if solved := [conflict for conflict in conflicts if conflict not in remaining]:
-            alternative = f"With --no-accept-downtime, both would run, but {solved[0]}."
-            return _with_note(option, f"Stable stops first, so {effect}. {alternative}")
+        if conflicts - _list_conflicts(source, cluster, option):
+            note = (
+                f"Two revisions may not be able to run together, so stable stops first, and {effect}. "
+                "--no-accept-downtime names the obstacles, and proposes to run both."
+            )
+            return _with_note(option, note)
     return fitted
 
 
-def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> list[str]:
+def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> set[str | ObjectKey]:
     key = canary.key
     policy = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, capacity=canary.capacity)
     claims = cluster.optional_in("PersistentVolumeClaim", key.namespace)
     targeting = () if canary.keeps_name else _find_targeting(source, key)
-    return [
-        *describe_conflicts(source, key, policy, claims),
-        *(f"{found.kind}/{found.name} would lose its target" for found in targeting),
-    ]
+    return {*describe_conflicts(source, key, policy, claims), *targeting}
 
 
 def _stop_first(source: Source, canary: Canary) -> Canary:

@@ -118,7 +118,7 @@ def _describe(canary: Canary) -> Iterator[str]:
     elif len(canary.steps) > 1:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
         yield f"Steps: {percentages} of the replicas; {length}. Traffic follows the replicas."
-    elif canary.steps:
+    elif canary.steps and not canary.capacity.accepts_downtime:
         length = "until its checks pass" if canary.has_auto_soak else f"for {SOAK}"
         yield f"Steps: a new replica shares the traffic with the old one {length}."
     if canary.merges is not None:
