@@ -12,6 +12,7 @@ from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.semantics.budget import Budget
 from gitops_rollout.source.application_sets import _REMOTE_SCHEMES, NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.kustomize.roots import find_reachable
@@ -62,11 +63,13 @@ class SyncFolders:
         live = list(filter(is_sync_tool_object, self.live))
         names = {(text(value["kind"]), text(at(value, "metadata", "name"))) for value in live}
         declared = [value for _, value in self.declared]
+        budget = Budget()
         for _, value in self.declared:
             if value["kind"] == "ApplicationSet":
                 with suppress(NotGenerated):
                     declared += filter(
-                        is_sync_tool_object, generate_applications(value, self.tree, self.commit, self.url)
+                        is_sync_tool_object,
+                        generate_applications(value, self.tree, self.commit, self.url, budget=budget),
                     )
         return live + [
             value for value in declared if (value["kind"], at(value, "metadata", "name")) not in names

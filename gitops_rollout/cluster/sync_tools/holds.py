@@ -1,6 +1,7 @@
 """Review the old owners of a cluster, and attach the holds to them."""
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Object
@@ -19,8 +20,8 @@ from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
 
 _EVENT_VERSIONS = {
-    "Alert": "notification.toolkit.fluxcd.io/v1beta3",
-    "Receiver": "notification.toolkit.fluxcd.io/v1",
+    "Alert": ("notification.toolkit.fluxcd.io/v1", "notification.toolkit.fluxcd.io/v1beta3"),
+    "Receiver": ("notification.toolkit.fluxcd.io/v1",),
 }
 _RENAMED = (
     "it applies the pipeline's workloads under other names or namespaces, so the output would start a second "
@@ -123,11 +124,17 @@ def _read_listeners(cluster: Cluster) -> tuple[list[Object], list[str]]:
     """Return Flux's Alerts and Receivers, and the kinds that could not be listed."""
     objects: list[Object] = []
     unreadable = []
-    for kind, version in _EVENT_VERSIONS.items():
+    for kind, versions in _EVENT_VERSIONS.items():
         try:
-            objects += cluster.listed(version, kind, "", {})
-        except NotServed:
-            continue
+            objects += _list_served(cluster, kind, *versions) or ()
         except ClusterUnavailable:
             unreadable.append(kind)
     return objects, unreadable
+
+
+def _list_served(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:
+    """Return None if the cluster does not have the kind."""
+    for version in versions:
+        with suppress(NotServed):
+            return cluster.listed(version, kind, "", {})
+    return None

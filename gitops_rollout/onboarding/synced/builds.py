@@ -24,7 +24,7 @@ from gitops_rollout.source.kustomize.folders import Kustomizations, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, read_kustomization
 from gitops_rollout.source.kustomize.roots import find_reachable
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import add_edits, translate_edits
+from gitops_rollout.source.sync_overlays import edit_in_place, translate_edits
 from gitops_rollout.source.workload_mentions import read_manifest_like
 
 _SEPARATOR = re.compile(r"^(?=---\s)", re.MULTILINE)
@@ -127,14 +127,14 @@ class Builder:
 
     def build_synced(self, folder: str, entries: list[str], source: Object) -> list[Built]:
         """Build a folder's entries with a sync object's changes, without remote parts. Raises NotBuilt."""
-        edits = translate_edits(source, folder).values()
+        edits = translate_edits(source, folder)
         values = {
             path: self._without_remote(path)
             for path in self.list_inputs(entries) & self.kustomizations.keys()
         }
         if edits:
-            values[folder] = add_edits(
-                values.get(folder, {"resources": relative_paths(entries, folder)}), edits
+            values[folder] = edit_in_place(
+                values.get(folder, {"resources": relative_paths(entries, folder)}), source, folder
             )
         changes = {
             self.kustomization_file(path): emit(value)

@@ -130,7 +130,8 @@ class OverlayWriter:
 
     def _write(self, resources: list[str], taken: Set[ObjectKey], files: dict[str, str]) -> Take:
         target = self._target
-        edits = translate_edits(target.source, self._folder)
+        base = self._builder.kustomizations.get(target.folder)
+        edits = translate_edits(target.source, self._folder, base.value if base else {})
         is_child = at(target.syncer, "metadata", "labels", "kustomize.toolkit.fluxcd.io/name")
         if (
             is_child

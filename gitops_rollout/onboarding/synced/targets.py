@@ -13,6 +13,7 @@ from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.onboarding.proposal.layout import dns_label, sample_rank
 from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.semantics.budget import Budget, TooLarge
 from gitops_rollout.semantics.flux_variables import Variables, map_strings
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import is_within, parent_folder
@@ -103,6 +104,7 @@ class SyncGraph:
     def __init__(self, builder: Builder, folders: SyncFolders) -> None:
         self.builder = builder
         self._folders = folders
+        self._budget = Budget()
         self._declared = [Built(file, value) for file, value in folders.declared if _is_syncer(value)]
         self.targets: list[Target] = []
         self.gaps: dict[str, str] = {}
@@ -246,24 +248,27 @@ class SyncGraph:
         if parent.is_assumed:
             children = list(filter(self._is_root, children))
         known = replace(self.read_variables(parent), is_complete=False)
-        return [
-            Built(
-                file,
-                with_at(
-                    map_strings(value, lambda string: known.substitute(string)[0]) if known.values else value,
-                    ("metadata", "namespace"),
-                    key_of(value, parent.namespace or key_of(parent.syncer).namespace).namespace,
-                ),
-            )
-            for file, value in children
-        ]
+        applied = []
+        for file, value in children:
+            namespace = key_of(value, parent.namespace or key_of(parent.syncer).namespace).namespace
+            try:
+                child = (
+                    map_strings(value, lambda string: known.substitute(string)[0]) if known.values else value
+                )
+            except TooLarge as error:
+                self.gaps[file] = str(error)
+            else:
+                applied.append(Built(file, with_at(child, ("metadata", "namespace"), namespace)))
+        return applied
 
     def _list_targets(self, declared: Built, parent: Target | None) -> Iterator[Target]:
         folders = self._folders
         syncers = [declared.value]
         if declared.value["kind"] == "ApplicationSet":
             try:
-                syncers = generate_applications(declared.value, folders.tree, folders.commit, folders.url)
+                syncers = generate_applications(
+                    declared.value, folders.tree, folders.commit, folders.url, budget=self._budget
+                )
             except NotGenerated as error:
                 self.gaps[declared.file] = error.reason
                 return
