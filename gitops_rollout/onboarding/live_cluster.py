@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -10,7 +11,8 @@ from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, STATUS_CONFIG_MAP
-from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.cluster.sync_tools.holds import _EVENT_VERSIONS, _list_served
+from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS, known_kinds
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
@@ -34,8 +36,7 @@ _LISTED = {
     "Kustomization": ("kustomize.toolkit.fluxcd.io/v1",),
     "GitRepository": ("source.toolkit.fluxcd.io/v1",),
     "HelmRelease": ("helm.toolkit.fluxcd.io/v2",),
-    "Alert": ("notification.toolkit.fluxcd.io/v1beta3",),
-    "Receiver": ("notification.toolkit.fluxcd.io/v1",),
+    **_EVENT_VERSIONS,
     **dict.fromkeys(("Application", "AppProject"), ("argoproj.io/v1alpha1",)),
 }
 """The kinds to list besides the workloads, each with the API versions to try."""
@@ -71,11 +72,24 @@ def read_cluster(
         closing(open_cluster(settings, Path(folder), MAX_CLUSTER_TIMEOUT)) as cluster,
     ):
         try:
-            return _read(cluster, {**workloads, **_LISTED, **(more_kinds or {})})
+            facts = _read(cluster, {**workloads, **_LISTED, **(more_kinds or {})})
+            return replace(facts, _version=_read_version(settings, Path(folder)))
         except ClusterUnavailable as error:
             failure = ClusterUnavailable(f"the cluster of context {settings.context} cannot be read: {error}")
             failure.add_note("nothing was written. Try again, or leave out --context and --kubeconfig")
             raise failure from None
+
+
+def _read_version(settings: ClusterSettings, folder: Path) -> str:
+    # Imported lazily: the Kubernetes client is slow to load.
+    from gitops_rollout.cluster.client.permissions import KubernetesAccess  # noqa: PLC0415
+
+    with (
+        suppress(ClusterUnavailable),
+        closing(KubernetesAccess(settings, folder, MAX_CLUSTER_TIMEOUT)) as access,
+    ):
+        return access.version()[0]
+    return ""
 
 
 def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
@@ -84,7 +98,7 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
     forbidden = []
     for kind, versions in kinds.items():
         try:
-            if (found := _list(cluster, kind, *versions)) is not None:
+            if (found := _list_served(cluster, kind, *versions)) is not None:
                 listed[kind] = found
         except NotReadable:
             forbidden.append(kind)
@@ -123,11 +137,3 @@ def _read_optional(cluster: Cluster) -> dict[str, tuple[Object, ...]]:
         with suppress(ClusterUnavailable):
             found["Pod"] = cluster.listed("v1", "Pod", "", {})
     return found
-
-
-def _list(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:
-    """Return None if the cluster does not have the kind."""
-    for version in versions:
-        with suppress(NotServed):
-            return cluster.listed(version, kind, "", {})
-    return None

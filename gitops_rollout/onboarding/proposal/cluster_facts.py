@@ -34,6 +34,8 @@ class ClusterFacts:
     policies: LivePolicies | None = None
     optional: Mapping[str, tuple[Object, ...]] = field(default_factory=dict)
     """Nodes, pods, quotas, queues and other objects by kind, as far as they may be read."""
+    _version: str = ""
+    """The API server's, such as v1.33.2-eks-1234."""
 
     def with_sync_objects(self, other: "ClusterFacts") -> "ClusterFacts":
         """Take the objects of Flux and Argo CD from the cluster in which they run."""

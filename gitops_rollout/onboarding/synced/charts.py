@@ -1,11 +1,13 @@
 """Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
 
 import posixpath
-from collections.abc import Iterable, Iterator
+import re
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.policy.chart_release_schema import Crds
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import ChartRepository, Pipeline
@@ -19,7 +21,7 @@ from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
 from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.source.helm.archives import Chart
+from gitops_rollout.source.helm.archives import Chart, iter_files
 from gitops_rollout.source.helm.capabilities import _list_mentioned_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
@@ -117,7 +119,14 @@ class ReleaseWriter:
     """Those that the accepted releases need, and that the settings do not allow yet."""
 
     def declare(
-        self, files: SourceFiles, pipeline: Pipeline, path: str, origin: Built, source: Built | None
+        self,
+        files: SourceFiles,
+        pipeline: Pipeline,
+        path: str,
+        origin: Built,
+        source: Built | None,
+        *,
+        _neighbours: Sequence[str] = (),
     ) -> str:
         """Return the content of a ChartRelease at `path`, which `pipeline` reads. Raises NotReleased."""
         key = key_of(origin.value)
@@ -142,15 +151,19 @@ class ReleaseWriter:
             raise NeedsFetching(f"its chart needs {missing[0].url}, which only --fetch-charts contacts")
         pipeline = replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
         releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
+        has_crds = False
         for located in (located for located in releases.located if located.file == path):
             try:
-                release["spec"] = {
-                    "from": reference,
-                    **self._describe_installed(releases.read_chart(located.release)),
-                }
+                chart = releases.read_chart(located.release)
+                has_crds = any("/crds/" in f"/{name}" for name, _ in iter_files(chart))
+                release["spec"] = {"from": reference, **self._describe_installed(chart, origin.value)}
             except NotRendered as error:
                 hint = ". If it needs a login, add --chart-login" if error.is_transient else ""
                 raise NotReleased(f"{_refusal(error.problem)}{hint}") from None
+        if has_crds and _repeats_objects(
+            files.with_files({path: emit(release)}), pipeline, path, _neighbours
+        ):
+            release = with_at(release, ("spec", "crds"), Crds.SKIP.value)  # another release has them
         _check_release(files.with_files({path: emit(release)}), pipeline, path)
         self.repositories += [entry for entry in missing if entry not in self.repositories]
         header = (
@@ -158,23 +171,38 @@ class ReleaseWriter:
         )
         return header + emit(release, sort=False)
 
-    def _describe_installed(self, chart: Chart) -> Object:
+    def _describe_installed(self, chart: Chart, origin: Object) -> Object:
         """Return the fields with which a chart renders as it does in the cluster."""
-        pins = {text(pin["name"]): pin for pin in _list_versions(chart)}
+        versions = list(_list_versions(chart))
+        # Flux may add a commit, a digest or a generation to the version.
+        installed = self._find_installed_version(origin)
+        if (
+            versions
+            and installed.partition("+")[0] == text(versions[-1].get("version")).partition("+")[0] != ""
+        ):
+            versions[-1]["version"] = installed
+        pins = {text(pin["name"]): pin for pin in versions}
         tested = {"/".join(api.split("/")[:2]) for api in _list_mentioned_apis(ChartInput(chart, ()))}
         served = {*self.cluster.served, *self.cluster.forbidden}
         apis: list[Json] = []
         for api, kinds in _COMMON_APIS.items():
             if api in tested and (not served or served.intersection(kinds)):
                 apis += [api, *(f"{api}/{kind}" for kind in kinds)]
-        nodes = self.cluster.optional.get("Node", ())
-        versions = (text(at(node, "status", "nodeInfo", "kubeletVersion")) for node in nodes)
+        kubernetes = self.cluster._version
+        if origin["kind"] == "Application":  # Argo CD drops a vendor's suffix, and Flux keeps it
+            kubernetes = re.split("[-+]", kubernetes)[0]
         fields: Object = {
             "pinnedVersions": [*pins.values()],
             "apiVersions": apis,
-            "kubeVersion": max(versions, default=""),
+            "kubeVersion": kubernetes,
         }
         return {name: value for name, value in fields.items() if value}
+
+    def _find_installed_version(self, release: Object) -> str:
+        for live in self.cluster.of_kind("HelmRelease"):
+            if key_of(live) == key_of(release, key_of(live).namespace):
+                return text(at(next(iter(sequence(at(live, "status", "history"))), None), "chartVersion"))
+        return ""
 
     def _list_missing(self, survey: Survey) -> list[ChartRepository]:
         charts = (chart for located in survey.locate_releases().located for chart in located.remote_charts)
@@ -200,6 +228,13 @@ def _list_missing_repositories(
 
 def _refusal(problem: Problem) -> NotReleased:
     return NotReleased(f"its release is refused with {problem.code}: {problem.message}")
+
+
+def _repeats_objects(files: SourceFiles, pipeline: Pipeline, path: str, neighbours: Sequence[str]) -> bool:
+    """Return whether a release has an object that another one, in its folders or in `neighbours`, has too."""
+    paths = tuple(dict.fromkeys((*pipeline.source.paths, *neighbours)))
+    source = files.read(replace(pipeline, source=replace(pipeline.source, paths=paths)))
+    return any((problem.code, problem.file) == ("DUPLICATE", path) for problem in source.problems)
 
 
 def _check_release(files: SourceFiles, pipeline: Pipeline, path: str) -> None:

@@ -267,7 +267,12 @@ class Takeover:
 
     def _add_releases(self, target: Target, servers: dict[ObjectKey, Built], take: Take) -> bool:
         """Add the ChartReleases to a take. If one fails, leave its server out and return False."""
-        files = self._survey.files.with_files(take.files)
+        site = _site_of(take.paths[0])
+        homes = [*list_overlays(self._graph), *(path for _, other in self.takes for path in other.paths)]
+        neighbours = [home for home in homes if contains(OVERLAY_FOLDER, home) and _site_of(home) == site]
+        files = self._survey.files
+        for _, other in self.takes:
+            files = files.with_files(other.files)
         pipeline = self.pipeline
         pipeline = replace(
             pipeline,
@@ -277,16 +282,24 @@ class Takeover:
         for key, built in servers.items():
             if key.kind not in _RELEASE_KINDS:
                 continue
-            path = files.with_files(take.files).free_path(take.paths[0], f"{dns_label(key.name)}-release")
+            files = files.with_files(take.files)
+            path = files.free_path(take.paths[0], f"{dns_label(key.name)}-release")
             source = charts.find_chart_source(self._graph, target, built.value)
             if charts.is_verified(built, source):
                 take.tasks.append(
                     f"Flux verifies the signature of {key.name}'s chart, but passes only keep to its first "
                     f"digest. Push {path} only if you accept its `skipVerify`."
                 )
+            if charts.find_local_chart(built.value) and _has_commit_in_version(built.value):
+                take.tasks.append(
+                    f"Before you push, run `flux suspend helmrelease {key.name} -n {key.namespace}`. Flux "
+                    f"puts each commit into its chart's version, and {path} pins the one that runs now."
+                )
             try:
                 self._check_origin(target)
-                take.files[path] = self.releases.declare(files, pipeline, path, built, source)
+                take.files[path] = self.releases.declare(
+                    files, pipeline, path, built, source, _neighbours=neighbours
+                )
             except charts.NotReleased as error:
                 commands = (FETCH_COMMAND,) if isinstance(error, charts.NeedsFetching) else ()
                 self.left_out.append(replace(leave_out(servers.pop(key), str(error)), commands=commands))
@@ -328,6 +341,10 @@ def list_overlays(graph: SyncGraph) -> list[str]:
 def leave_out(built: Built, reason: str) -> LeftOut:
     key = key_of(built.value)
     return LeftOut(built.file or "the cluster", reason, WorkloadKey(key.namespace, key.kind, key.name))
+
+
+def _has_commit_in_version(release: Object) -> bool:
+    return at(release, "spec", "chart", "spec", "reconcileStrategy") == "Revision"
 
 
 def _site_of(home: str) -> str:
