@@ -37,7 +37,8 @@ def review_repository(folders: SyncFolders, pipeline: Pipeline, source: Source) 
     transfers = [
         Transfer(syncer, origin.objects)
         for syncer in folders.objects
-        if syncer["kind"] == "Application" and (origin := source.find_rendered_origin(key_of(syncer)))
+        if syncer["kind"] in ("Application", "HelmRelease")
+        and (origin := source.find_rendered_origin(key_of(syncer)))
     ]
     if not owners and not transfers:
         return SyncReview(pipeline, source, (), ())

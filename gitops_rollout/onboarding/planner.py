@@ -44,6 +44,8 @@ from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.remote_charts import find_remote_servers
 from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.dependants import _remove_reference
 from gitops_rollout.onboarding.synced.deployed import Deployed
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, find_destination, list_carried
@@ -116,6 +118,9 @@ class _Planner:
     followed: frozenset[str] = frozenset()
     """The pipelines that `after` names."""
     manual_syncs: dict[str, list[SyncHold]] = field(default_factory=dict)
+    resolved: dict[str, list[SyncHold]] = field(default_factory=dict)
+    edits: dict[str, str] = field(default_factory=dict)
+    builder: Builder | None = None
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -159,6 +164,8 @@ class _Planner:
             if not any(at(route.fields, "gateway", "component") == name for route in routes):
                 self.notes.found.append(f"No route leads to {name}, so --frontend {name} has no effect.")
         self._explain_spare_gpus()
+        if request.proposes_policies and not self.managed:
+            self._leave_out_unread()
         settings: Object = {
             **(self.request.settings if self.request.extends else {"interval": "30s"}),
             "pipelines": pipelines,
@@ -181,7 +188,17 @@ class _Planner:
             probed_ports=self.probed_ports,
             unlabelled=tuple(name for name, found in labels.items() if not found),
             _manual_syncs=self.manual_syncs,
+            _resolved=self.resolved,
+            _edits=self.edits,
         )
+
+    def _leave_out_unread(self) -> None:
+        """No folder has yielded a workload, so none is a reason to write anything."""
+        reason = (
+            f"no workload can be read there: {self.problems[0]}" if self.problems else "it has no workload"
+        )
+        self.left_out += [LeftOut(evidence.path, reason) for evidence in self.evidence]
+        self.evidence.clear()
 
     def _explain_spare_gpus(self) -> None:
         canaries = [workload.canary for workload in self.workloads if workload.canary]
@@ -302,6 +319,7 @@ class _Planner:
         )
         self.repositories = deployed.takeover.releases.repositories
         self.syncers = deployed.list_syncers()
+        self.builder = deployed.graph.builder
         self._explain_taken(units, plan, releases.evidence)
         self._explain_left_out(survey, units, plan, deployed)
         if not any(environment.evidence for environment in plan.environments):
@@ -315,6 +333,9 @@ class _Planner:
             ):
                 absent += " If a remote chart renders one, add --context, or name its folder with --path."
             self.notes.found.append("No workload can be taken as it is." if self.left_out else absent)
+            # An empty repository gets settings for its first model. One that deploys other things gets none.
+            if deployed.graph.written and not self.left_out and not self.request.paths:
+                self.left_out.append(LeftOut(".", absent))
         return plan.environments
 
     def _read_named_cluster(self) -> ClusterFacts:
@@ -332,6 +353,11 @@ class _Planner:
             for hold in review.find_holds(transfer):
                 if hold.field in _MANUAL_FIELDS:
                     self.manual_syncs.setdefault(review.pipeline.name, []).append(hold)
+                elif file := self._stop_waiting(hold):
+                    self.resolved.setdefault(review.pipeline.name, []).append(hold)
+                    self.notes.found.append(
+                        f"{hold.origin.name} would wait for {title} for ever, so {file} is edited."
+                    )
                 else:
                     self.notes.to_do.append(f"Before `adopt --take`: {hold}")
             if transfer.is_shared:
@@ -345,6 +371,14 @@ class _Planner:
                 f"A central sync tool deploys {review.pipeline.name} today. For `adopt --take`, name its "
                 "cluster under `syncCluster` of that pipeline."
             )
+
+    def _stop_waiting(self, hold: SyncHold) -> str:
+        """Remove the reference that a hold is for, and return its file; empty if that is left to the user."""
+        request = self.request
+        may_edit = request.has_checkout and request.writes_files and request.proposes_policies
+        if self.builder is None or not may_edit or hold.field not in ("dependsOn", "healthChecks"):
+            return ""
+        return _remove_reference(self.builder, hold, self.edits)
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for owner in review.deployers:

@@ -18,7 +18,6 @@ from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.onboarding.overlay import OverlayTree
 from gitops_rollout.onboarding.proposal.layout import (
     Unit,
-    environment_of,
 )
 from gitops_rollout.onboarding.proposal.relations import Contents
 from gitops_rollout.onboarding.proposal.settings import NO_NAMESPACE
@@ -101,16 +100,7 @@ class Survey:
         units = [self._read_unit(folder, parsed) for folder, parsed in sorted(self._parsed.items())]
         if self.sync_folders is not None:
             units += self._read_synced_folders(self.sync_folders)
-        # An overlay that cannot be built, for an environment beside those with workloads, has some too.
-        parents = {posixpath.dirname(unit.folder) for unit in units if unit.workloads}
-        return [
-            replace(unit, is_broken=True)
-            if unit.folder in self._unbuilt
-            and posixpath.dirname(unit.folder) in parents
-            and environment_of(posixpath.basename(unit.folder))
-            else unit
-            for unit in units
-        ]
+        return units
 
     @cached_property
     def charts(self) -> list[str]:
@@ -266,7 +256,7 @@ class Survey:
         inputs = self._kustomizations.included_by(folder) if folder in self._unbuilt else ()
         is_broken = not workloads and (
             any(problem.file in release_files for problem in failures)
-            or any(declares_workload(content) for path in inputs for _, content in self.read_files(path))
+            or any(seems_workload(content) for path in inputs for _, content in self.read_files(path))
         )
         problems = [*(problem for item in workloads for problem in item.problems), *suspects, *failures]
         origins = {WorkloadKey(item.namespace, item.kind, item.name): item.file for item in workloads}

@@ -51,6 +51,8 @@ class SyncHold:
     field: str
     remedy: str
     can_accept: bool = True
+    _awaited: str = ""
+    """The name of the owner, if the hold is for a reference to it."""
 
     @property
     def id(self) -> str:
@@ -264,11 +266,11 @@ class SyncReview:
                 )
             else:
                 remedy = (
-                    f"it would wait for ever once {key.name} is stopped or removed. Remove that entry. "
-                    "After the first sync, it can name the Kustomization of an output folder instead"
+                    f"it would wait for ever once {key.name} is stopped or removed. Remove that entry in "
+                    "Git, and wait for its sync or accept this. Later it can name the output's Kustomizations"
                 )
             field = ".".join(step for step in reference.path[1:] if isinstance(step, str))
-            yield SyncHold(reference.origin, field, remedy)
+            yield SyncHold(reference.origin, field, remedy, _awaited=key.name)
 
     def _check_project(self, owner: Object) -> Iterator[SyncHold]:
         """Check that an Application's AppProject treats the output's Applications as it treats this one."""

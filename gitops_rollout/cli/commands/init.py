@@ -360,7 +360,9 @@ def _add_missing(
         proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
     installed = deployment.files if deployment else {}
     revised = {file: installed[file] for file in installed.keys() - earlier.list_edited()}
-    has_new_files = any(commit or not (checkout.root / path).exists() for path in proposal.files)
+    has_new_files = proposal._edits or any(
+        commit or not (checkout.root / path).exists() for path in proposal.files
+    )
     if not (dry_run or has_new_files or generated != settings or earlier.with_files(revised) != earlier):
         if form is OutputFormat.TEXT:
             sections = (("Left out", [*_describe_left_out(proposal)]), ("Next", [*proposal.to_do]))
@@ -449,7 +451,12 @@ def _write_and_report(
         printing.show_files(proposal.files)
     heading = "Wrote and committed" if commit and checkout and checkout.paths_of([config]) else "Wrote"
     folders = [f"{steps.deployment.folder}/"] if steps.deployment else []
-    written = [*(settings_file.keys() - edited), *folders, *(new_files if writes_files else ())]
+    written = [
+        *(settings_file.keys() - edited),
+        *folders,
+        *(new_files if writes_files else ()),
+        *proposal._edits,
+    ]
     written += [f"{os.path.relpath(folder / SCHEMA_FOLDER)}/"] if schemas else []
     printing.show_sections([(heading, [first_few(written, _MAX_LISTED_FILES) or "Nothing new."])])
     printing.show_next_steps(proposal, steps)

@@ -89,11 +89,11 @@ class NextSteps:
         git = "git" if is_inside else f"git -C {shlex.quote(str(checkout.root))}"
         paths = [text(path) for found in self._pipelines for path in sequence(at(found, "source", "paths"))]
         installed = checkout.paths_of([self.deployment.folder] if self.deployment else [])
-        own = {*self.proposal.files, *checkout.paths_of([self.config, *self.schemas])}
+        own = {*self.proposal.files, *self.proposal._edits, *checkout.paths_of([self.config, *self.schemas])}
         if others := [name for name in list_uncommitted(checkout.root, paths) if name not in own]:
             yield f"# Passes read only commits, so also commit {_printable(first_few(others))}."
         if not self.is_committed:
-            if not (new := [*self.proposal.files, *installed]):
+            if not (new := [*self.proposal.files, *self.proposal._edits, *installed]):
                 return
             new += [SCHEMA_FOLDER] if self.list_schemas_to_commit() else []
             start = Path.cwd() if is_inside else checkout.root

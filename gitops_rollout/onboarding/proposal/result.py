@@ -150,6 +150,10 @@ class Proposal:
     """The pipelines whose series in a shared Prometheus were not found."""
     _manual_syncs: Mapping[str, Sequence[SyncHold]] = field(default_factory=dict)
     """By pipeline, the holds for a manual sync or for pruning that is off."""
+    _edits: Mapping[str, str] = field(default_factory=dict)
+    """The new content of the user's own files, by their paths in the source."""
+    _resolved: Mapping[str, Sequence[SyncHold]] = field(default_factory=dict)
+    """By pipeline, the holds that those edits end. The cluster may not have synced them yet."""
 
     def _describe_manual_syncs(self) -> str:
         holds = (hold for found in self._manual_syncs.values() for hold in found)
@@ -160,8 +164,9 @@ class Proposal:
         )
 
     def _accept_option(self, pipeline: str) -> str:
-        """Return the option with which `adopt --take` agrees to that; empty if it needs none."""
-        ids = dict.fromkeys(hold.id for hold in self._manual_syncs.get(pipeline, ()))
+        """Return the option with which `adopt --take` passes these holds; empty if there are none."""
+        holds = (*self._manual_syncs.get(pipeline, ()), *self._resolved.get(pipeline, ()))
+        ids = dict.fromkeys(hold.id for hold in holds)
         return f" --accept {shlex.quote(','.join(ids))}" if ids else ""
 
     def to_json(self) -> Object:
@@ -169,6 +174,7 @@ class Proposal:
         refused: list[Json] = [str(problem) for problem in self.problems]
         return {
             "files": dict(self.files),
+            **({"edits": dict(self._edits)} if self._edits else {}),
             "workloads": [workload.to_json() for workload in self.workloads],
             "found": [*self.found],
             "assumed": [*self.assumed],

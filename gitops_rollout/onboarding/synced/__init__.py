@@ -4,5 +4,6 @@ Start reading at `takeover`. It gets the sync objects' folders from `targets` an
 lets `selection` and `separation` part the servers from other applications, and `charts` declare the releases.
 
 `overlays` reproduces a sync object's changes in a kustomize overlay. `deployed` narrows the survey of the
-repository to the deployed folders. `sites` builds and renders the targets for `diff`.
+repository to the deployed folders. `sites` builds and renders the targets for `diff`. `dependants` edits
+the objects that wait for an old owner.
 """

@@ -1,0 +1,45 @@
+"""Edit the Flux objects that depend on an old owner. They would wait for ever once it is stopped."""
+
+from gitops_rollout.api.json_values import Json, at, mapping, sequence, with_at
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.documents.text_edits import edit_document
+from gitops_rollout.kinds.values import without
+from gitops_rollout.onboarding.synced.builds import _SEPARATOR, Builder
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.passthrough.sync_review import SyncHold
+
+
+def _remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -> str:
+    """Add the file without a hold's reference to `edits`, and return its path.
+
+    It is empty unless exactly one document states the reference: a namesake may be another cluster's.
+    """
+    origin = hold.origin
+
+    def names_owner(entry: Json) -> bool:
+        return at(entry, "name") == hold._awaited and at(entry, "kind") in (
+            None,
+            "Kustomization",
+            "HelmRelease",
+        )
+
+    found = [
+        built
+        for built in builder.search(hold.field, hold._awaited)
+        if (built.value.get("kind"), key_of(built.value).name) == (origin.kind, origin.name)
+        and any(map(names_owner, sequence(at(built.value, "spec", hold.field))))
+    ]
+    found = [built for built in found if key_of(built.value, origin.namespace) == origin] or found
+    if len(found) != 1:
+        return ""
+    file, declared = found[0]
+    parts = _SEPARATOR.split(edits.get(file) or builder.read_text(file))
+    for index, (_, written) in enumerate(builder.split(file)):
+        if written == declared:
+            value = mapping(load_single_or_none(parts[index].encode()))
+            kept = [entry for entry in sequence(at(value, "spec", hold.field)) if not names_owner(entry)]
+            spec = without(mapping(value["spec"]), (hold.field,)) | ({hold.field: kept} if kept else {})
+            parts[index] = edit_document(parts[index], with_at(value, ("spec",), spec))
+            edits[file] = "".join(parts)
+            return file
+    return ""

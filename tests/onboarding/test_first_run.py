@@ -1,0 +1,107 @@
+"""`init` writes all that the hand-over needs, or else nothing."""
+
+import pytest
+import yaml
+
+from tests.cli.shell import run
+from tests.onboarding.manifests import argo, deployment, document, flux, holds
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("tools")]
+
+CHAT = yaml.safe_dump(deployment())
+WEB = yaml.safe_dump(deployment("web", {"image": "nginx"}))
+
+
+def test_broken_overlay_without_a_server_is_not_taken(user):
+    user.has(
+        {
+            "clusters/sync.yaml": flux("prod", "apps/prod") + flux("staging", "apps/staging"),
+            "apps/prod/chat.yaml": CHAT,
+            "apps/web/kustomization.yaml": "resources: [web.yaml]",
+            "apps/web/web.yaml": WEB,
+            "apps/staging/kustomization.yaml": "resources: [../web, ../deleted]",
+        }
+    )
+    user.init()
+    assert [pipeline["source"]["paths"] for pipeline in user.pipelines] == [["apps/prod"]]
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"sync.yaml": flux("web", "web"), "web/web.yaml": WEB},
+        {
+            "chat/kustomization.yaml": "resources: [chat.yaml, deleted.yaml]",
+            "chat/chat.yaml": yaml.safe_dump(deployment(container={"command": ["vllm", "serve"]})),
+        },
+    ],
+    ids=["no server", "unreadable server"],
+)
+def test_nothing_is_written_without_a_workload(user, files):
+    user.has(files)
+    head = user.git("rev-parse", "HEAD")
+    assert run("init", "--deploy", "install", "--sync", "flux", "--commit").code == 2
+    assert (user.git("status", "--porcelain"), user.git("rev-parse", "HEAD")) == ("", head)
+
+
+EDGE = """\
+---
+apiVersion: kustomize.toolkit.fluxcd.io/v1
+kind: Kustomization
+metadata: {name: edge, namespace: flux-system}
+spec:
+  path: ./edge  # This comment stays.
+  dependsOn:
+    - name: chat
+    - name: certificates
+"""
+DEPENDANTS = {"sync.yaml": flux("chat", "chat") + EDGE, "chat/chat.yaml": CHAT}
+
+
+def test_dependant_of_the_old_owner_is_edited_in_the_same_commit(user):
+    user.has(DEPENDANTS)
+    assert not holds(user.init("--commit"))
+    assert (
+        user.git("show", "HEAD:sync.yaml").strip()
+        == DEPENDANTS["sync.yaml"].replace("    - name: chat\n", "").strip()
+    )
+    assert "HAND_OVER_REFUSED" not in user("validate", "chat").err
+
+
+def test_dependant_with_a_namesake_is_left_to_the_user(user):
+    user.has(DEPENDANTS | {"other.yaml": EDGE})
+    assert holds(user.init("--commit")) == {"edge:dependsOn"}
+    assert (user.checkout / "sync.yaml").read_text() == DEPENDANTS["sync.yaml"]
+
+
+def test_failed_commit_leaves_nothing_that_stops_the_next_run(user):
+    user.has(DEPENDANTS | {".gitignore": "install/\n"})
+    command = ("init", "--deploy", "install", "--sync", "flux", "--commit")
+    assert run(*command).code != 0
+    assert user.git("status", "--porcelain", "--ignored") == ""
+
+    user.has({".gitignore": ""})
+    user(*command)
+
+
+def test_only_one_release_of_a_chart_has_its_crds(user):
+    crd = document("apiextensions.k8s.io/v1", "CustomResourceDefinition", "loras.example.com", {})
+    user.has(
+        {
+            "llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
+            "llm/crds/lora.yaml": crd,
+            "llm/templates/chat.yaml": yaml.safe_dump(deployment("{{ .Release.Name }}")),
+            "sync.yaml": argo("a", "llm") + argo("b", "llm"),
+        }
+    )
+    user.init("--commit")
+    user.has({"sync.yaml": "".join(argo(name, "llm") for name in "abc")})
+    proposal = user.init("--commit")
+
+    assert (len(proposal["workloads"]), proposal["refused"]) == (3, [])
+    releases = sorted(user.checkout.glob("rollout-overlays/*/*-release.yaml"))
+    assert [yaml.safe_load(file.read_text())["spec"].get("crds") for file in releases] == [
+        None,
+        "Skip",
+        "Skip",
+    ]
