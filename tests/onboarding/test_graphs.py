@@ -96,7 +96,8 @@ def test_shared_objects_are_named_with_their_remedy(user):
             manifest("v1", "PersistentVolumeClaim", "models", accessModes=["ReadWriteMany"]),
         )
     )
-    for report in (str(user.init(*GATEWAY)["workloads"]), user("validate", "specs", "-o", "json").out):
+    proposal = user.init(*GATEWAY, "--no-accept-downtime")
+    for report in (str(proposal["workloads"]), user("validate", "specs", "-o", "json").out):
         for words in ("ComputeDomain rack", "ResourceClaim gpus", "Claim cache", "fixed Dynamo namespace"):
             assert words in report
         assert "Claim models" not in report

@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from tests import gitrepo
+from tests.cli.shell import run
 from tests.onboarding.specs import GRAPH, MODEL_ROUTE, MODEL_SERVER, WEB_APPLICATION, overlays, serving
 from tests.project.checkout import ROOT
 
@@ -109,9 +110,9 @@ def test_overlays_of_clusters_are_kept_apart_and_a_broken_one_is_reported(user):
         {**overlays("east", "west"), "apps/overlays/prod/kustomization.yaml": "resources: [gone.yaml]\n"}
     )
     proposal = user.init()
-    assert set(paths(user)) == {"east", "west", "prod"}
+    assert set(paths(user)) == {"east", "west"}
     assert [workload["canary"] for workload in proposal["workloads"]] == [True, True]
-    assert "apps/overlays/prod" in proposal["refused"][0]
+    assert "Not part of any pipeline: apps/overlays/prod" in " ".join(proposal["assumed"])
 
 
 @pytest.mark.usefixtures("tools")
@@ -196,5 +197,6 @@ def test_path_is_relative_to_the_current_folder(user, monkeypatch):
 
 def test_folder_whose_only_spec_is_unreadable_is_reported(user):
     user.has({"models/chat.yaml": serving().replace("namespace: serving", "namespace: <your-namespace>")})
-    assert "models/chat.yaml" in user.init()["refused"][0]
-    assert paths(user) == {"default": ["models"]}
+    refused = run("init")
+    assert (refused.code, "models/chat.yaml" in refused.err) == (2, True)
+    assert not user.git("status", "--porcelain")

@@ -22,7 +22,8 @@ from gitops_rollout.passthrough.deployment_names import _find_targeting
 from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
-from gitops_rollout.source.lint.second_graph import describe_conflicts
+from gitops_rollout.source.lint.side_by_side import describe_obstacles
+from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _UNKNOWN = "Capacity: not limited, because no node or quota that you may read shows its free GPUs."
@@ -77,9 +78,11 @@ def _avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitt
 def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> set[str | ObjectKey]:
     key = canary.key
     policy = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, capacity=canary.capacity)
-    claims = cluster.optional_in("PersistentVolumeClaim", key.namespace)
+    forecast = StepForecast(policy, source.kinds[key.kind].under(Strategy.PARALLEL), source.specs[key])
+    written = source.passthrough.neighbours(key.namespace).of_kind("PersistentVolumeClaim")
+    claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) | dict(written)
     targeting = () if canary.keeps_name else _find_targeting(source, key)
-    return {*describe_conflicts(source, key, policy, claims), *targeting}
+    return {*describe_obstacles(forecast, claims, _fits=canary.lacks_room is False), *targeting}
 
 
 def _stop_first(source: Source, canary: Canary) -> Canary:

@@ -19,8 +19,13 @@ _RECREATE = (
 )
 
 
-def describe_obstacles(forecast: StepForecast, claims: Mapping[str, Object]) -> Iterator[str]:
-    """Yield each obstacle with its remedy. `claims` are the namespace's PersistentVolumeClaims by name."""
+def describe_obstacles(
+    forecast: StepForecast, claims: Mapping[str, Object], *, _fits: bool = False
+) -> Iterator[str]:
+    """Yield each obstacle with its remedy. `claims` are the namespace's PersistentVolumeClaims by name.
+
+    With `_fits`, the nodes are known to have room for both revisions.
+    """
     if forecast.stops_stable_first:
         return
     kind = forecast.kind
@@ -37,7 +42,7 @@ def describe_obstacles(forecast: StepForecast, claims: Mapping[str, Object]) -> 
         # Without surge, a new pod takes the place that one of stable's has left.
         if not (is_dividable and forecast.policy.capacity.forbids_surge):
             alternative = f", or write `{NO_SURGE}`" if is_dividable else stop_first
-            placement = _describe_placement(pods, renamed.pods, is_worker=pods.unit in workers)
+            placement = _describe_placement(pods, renamed.pods, is_worker=pods.unit in workers and not _fits)
             found += [advice + alternative for advice in placement]
         if at(spec.controls, "strategy", "type") == "Recreate":
             found.append(_RECREATE + stop_first)
