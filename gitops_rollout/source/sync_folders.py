@@ -21,30 +21,40 @@ from gitops_rollout.source.lint.manifests.sync_objects import (
     is_sync_tool_object,
     syncs_output,
 )
+from gitops_rollout.source.sync_overlays import list_sources
 from gitops_rollout.source.workload_mentions import read_manifest_like
 
 _SEPARATOR = re.compile(rb"^---(?=\s)", re.MULTILINE)
 _TOOL_VERSION = re.compile(rb"(\.toolkit\.fluxcd|argoproj)\.io/v\d")
+_IN_CLUSTER = "in-cluster"
 _NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 def list_synced_folders(syncer: Object, objects: Sequence[Object], url: str) -> Iterator[str]:
     """Yield the folders that an object syncs, unless they seem to be in another repository than `url`."""
-    spec = mapping(syncer.get("spec"))
-    if syncer["kind"] == "Kustomization":
-        places = [(at(find_repository(syncer, objects), "spec", "url"), spec.get("path"))]
-    elif syncer["kind"] == "Application":
-        sources = sequence(spec.get("sources")) or [spec.get("source")]
-        places = [(at(source, "repoURL"), at(source, "path")) for source in sources if at(source, "path")]
-    else:
-        return
-    for own_url, path in places:
-        folder = _normalize(text(path))
+    is_flux = syncer["kind"] == "Kustomization"
+    for source in list_sources(syncer) if is_flux or syncer["kind"] == "Application" else ():
+        if not (is_flux or source.get("path")):
+            continue
+        own_url = at(find_repository(syncer, objects), "spec", "url") if is_flux else source.get("repoURL")
+        folder = _normalize(text(source.get("path")))
         is_comparable = text(own_url).startswith(_REMOTE_SCHEMES) and url.startswith(_REMOTE_SCHEMES)
         # Every repository has a root, so that path is no evidence.
         is_ours = same_repository(text(own_url), url) if is_comparable else bool(folder) or own_url == url
         if is_ours and not folder.startswith(".."):
             yield folder
+
+
+def _target_namespace(syncer: Object) -> str:
+    """Return the namespace that an object gives to manifests without one; empty if it names none."""
+    return text(at(syncer, "spec", "targetNamespace") or at(syncer, "spec", "destination", "namespace"))
+
+
+def _target_cluster(application: Object) -> str:
+    """Return Argo CD's name for the cluster that an Application deploys to; empty if it has none."""
+    names = [text(at(application, "spec", "destination", field)) for field in ("server", "name")]
+    is_local = any(name == _IN_CLUSTER or name.startswith("https://kubernetes.default") for name in names)
+    return _IN_CLUSTER if is_local else names[0] or names[1]
 
 
 @dataclass(frozen=True)
@@ -99,10 +109,7 @@ class SyncFolders:
 
     def find_namespace(self, folder: str) -> str:
         """Return the namespace for a folder's manifests that name none; "" unless its appliers agree."""
-        namespaces = {
-            text(at(syncer, "spec", "targetNamespace") or at(syncer, "spec", "destination", "namespace"))
-            for syncer in self.find_appliers(folder)
-        }
+        namespaces = set(map(_target_namespace, self.find_appliers(folder)))
         return min(namespaces) if len(namespaces) == 1 and _NAMESPACE.fullmatch(min(namespaces)) else ""
 
     def list_entries(self, folder: str) -> list[str]:
@@ -127,10 +134,10 @@ class SyncFolders:
     def _reaches(self, start: str, folder: str, syncer: Object) -> bool:
         if start in self._kustomizations:
             return folder in self.list_inputs(start)
-        is_recursive = syncer["kind"] == "Kustomization" or at(
-            syncer, "spec", "source", "directory", "recurse"
+        is_recursive = syncer["kind"] == "Kustomization" or any(
+            at(source, "directory", "recurse") for source in list_sources(syncer)
         )
-        return bool(is_recursive) and is_within(folder, {start: None})
+        return is_recursive and is_within(folder, {start: None})
 
     @cached_property
     def _includes(self) -> dict[str, list[str]]:

@@ -449,3 +449,27 @@ def test_each_document_of_a_patch_goes_with_its_own_object(user, patches):
     ((_, chat),) = publish(user).items()
     assert chat["spec"]["replicas"] == before["Deployment", "chat"]["spec"]["replicas"]
     assert build("apps") == {key: value for key, value in before.items() if key[1] != "chat"}
+
+
+def local_release():
+    chart = {"chart": "./charts/llm", "sourceRef": {"kind": "GitRepository", "name": "git"}}
+    spec = {"chart": {"spec": chart}, "releaseName": "coder"}
+    return document("helm.toolkit.fluxcd.io/v2", "HelmRelease", "chat", spec, namespace="ai")
+
+
+@pytest.mark.slow
+def test_helm_release_that_nothing_leads_to_beats_the_guess_from_its_chart(user):
+    spec = {"url": str(user.origin), "ref": {"branch": "main"}}
+    source = document("source.toolkit.fluxcd.io/v1", "GitRepository", "git", spec, namespace="ai")
+    user.has(CHART | {"apps/release.yaml": local_release() + source})
+    assert [(found["namespace"], found["name"]) for found in user.init()["workloads"]] == [("ai", "coder")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("naming", [local_release(), argo("chat", "charts/llm")], ids=["flux", "argocd"])
+def test_no_release_is_guessed_for_a_chart_that_a_disabled_object_names(user, naming):
+    disabled = {"apps/kustomization.yaml": "resources:\n# - release.yaml\n- web.yaml", "apps/web.yaml": WEB}
+    user.has(CHART | disabled | {"apps/release.yaml": naming})
+    proposal = user.init("--dry-run")
+    assert not proposal["workloads"]
+    assert "apps/release.yaml names this chart" in reasons(proposal)[None]

@@ -19,6 +19,8 @@ from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.ports import Cluster
 from gitops_rollout.rollout.state.facts import SyncState
 from gitops_rollout.rollout.state.followed_service import FollowedService
+from gitops_rollout.source.sync_folders import _IN_CLUSTER, _target_cluster
+from gitops_rollout.source.sync_overlays import list_sources
 
 KUSTOMIZATION, HELM_RELEASE, GIT_REPOSITORY = "Kustomization", "HelmRelease", "GitRepository"
 APPLICATION, APPLICATION_SET, PROJECT = "Application", "ApplicationSet", "AppProject"
@@ -28,7 +30,6 @@ API_VERSIONS = {
     GIT_REPOSITORY: "source.toolkit.fluxcd.io/v1",
     **dict.fromkeys((APPLICATION, APPLICATION_SET, PROJECT), "argoproj.io/v1alpha1"),
 }
-_LOCAL_DESTINATIONS = ("https://kubernetes.default.svc", "in-cluster")
 _FOLDER_PATTERNS = (
     *(pattern for part in WORKLOAD_SUBFOLDERS for pattern in (f"*/*/{part}", f"_{part}")),
     *(f"*/{OTHERS}", f"*/{SERVICES}", CLUSTER, FLUX_FOLDER),
@@ -301,8 +302,7 @@ def _flux_error(name: ObjectName, live: Object) -> str:
 
 
 def _read_application(name: ObjectName, live: Object) -> Syncer:
-    spec = mapping(live.get("spec"))
-    sources = sequence(spec.get("sources")) or [spec.get("source")]
+    sources = list_sources(live)
     objects = {}
     for entry in map(mapping, sequence(at(live, "status", "resources"))):
         # While Git cannot be read, every object requires pruning, but its status is Unknown.
@@ -310,7 +310,7 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
         if not has_left_git and not entry.get("hook"):
             resource, version = parse_resource(entry)
             objects[resource] = version
-    destination = text(at(spec, "destination", "server") or at(spec, "destination", "name"))
+    destination = _target_cluster(live)
     return Syncer(
         name,
         live,
@@ -319,10 +319,10 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
             for source in sources
         ),
         objects if at(live, "status", "resources") is not None else None,
-        is_local=any(at(spec, "destination", key) in _LOCAL_DESTINATIONS for key in ("server", "name")),
+        is_local=destination == _IN_CLUSTER,
         error=_quote(name, _application_error(live)),
         urls=tuple(text(at(source, "repoURL")) for source in sources),
-        destination="" if destination in _LOCAL_DESTINATIONS else destination,
+        destination="" if destination == _IN_CLUSTER else destination,
     )
 
 

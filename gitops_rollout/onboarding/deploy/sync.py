@@ -30,6 +30,7 @@ from gitops_rollout.passthrough.sync_review import Destination
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.sync_overlays import list_sources
 
 
 class SyncTool(StrEnum):
@@ -200,8 +201,10 @@ def _applies_workload(application: Object, cluster: ClusterFacts) -> bool:
 
 def _spelling_of(url: str, reader: Object) -> str:
     """Return the reader's own URL for the repository, by which its credentials are found, or ""."""
-    sources = (at(reader, "spec", "source"), *sequence(at(reader, "spec", "sources")))
-    urls = [text(at(reader, "spec", "url")), *(text(at(source, "repoURL")) for source in sources)]
+    urls = [
+        text(at(reader, "spec", "url")),
+        *(text(at(source, "repoURL")) for source in list_sources(reader)),
+    ]
     return next((own for own in urls if own.startswith(_SCHEMES) and same_repository(own, url)), "")
 
 

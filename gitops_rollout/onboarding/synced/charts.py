@@ -16,6 +16,7 @@ from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.policies import read_as_workloads
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.proposal.layout import sample_rank
 from gitops_rollout.onboarding.remote_charts import ChartUse, list_charts
 from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
 from gitops_rollout.onboarding.synced.builds import Builder, Built
@@ -27,6 +28,7 @@ from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
 from gitops_rollout.source.helm.runner import ChartInput
 from gitops_rollout.source.model_servers import list_servers, mentions_engine
+from gitops_rollout.source.sync_folders import _target_namespace
 
 _COMMON_APIS = {
     "gateway.networking.k8s.io/v1": ("HTTPRoute", "GRPCRoute"),
@@ -76,6 +78,15 @@ def find_local_chart(release: Object) -> str:
     chart = at(release, "spec", "chart", "spec")
     is_local = at(chart, "sourceRef", "kind") == "GitRepository"
     return (resolve_path("", text(at(chart, "chart"))) or "") if is_local else ""
+
+
+def _find_local_releases(builder: Builder) -> dict[tuple[str, str], str]:
+    """Map the file and the name of each HelmRelease to its chart, if this repository has that."""
+    releases = (
+        built for built in builder.search("GitRepository", "HelmRelease") if not sample_rank(built.file)
+    )
+    found = {(file, key_of(value).name): find_local_chart(value) for file, value in releases}
+    return {release: chart for release, chart in found.items() if chart and chart in builder.charts}
 
 
 def find_chart_source(graph: SyncGraph, target: Target, release: Object) -> Built | None:
@@ -134,7 +145,7 @@ class ReleaseWriter:
         namespace = key.namespace
         if key.kind == "Application":
             reference["file"] = f"/{origin.file}"
-            namespace = text(at(origin.value, "spec", "destination", "namespace"))
+            namespace = _target_namespace(origin.value)
         if source is not None and source.file:
             reference["sourceFile"] = f"/{source.file}"
         if is_verified(origin, source):

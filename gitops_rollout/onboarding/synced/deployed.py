@@ -11,7 +11,7 @@ from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
 from gitops_rollout.onboarding.synced.builds import Builder
-from gitops_rollout.onboarding.synced.charts import chart_serves_model
+from gitops_rollout.onboarding.synced.charts import _find_local_releases, chart_serves_model
 from gitops_rollout.onboarding.synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, assume_target
 from gitops_rollout.source.file_discovery import is_within, parent_folder
@@ -43,6 +43,7 @@ class Deployed:
             or any(not target.file for target, _ in takeover.takes)
             or (bool(graph.gaps) and not takeover.judged)
         )
+        self._releases = _find_local_releases(graph.builder)
         self._assumed = list(self._assume_targets(survey))
         takeover.add(self._assumed)
         self._left_out: list[LeftOut] = []
@@ -57,8 +58,17 @@ class Deployed:
         return (self._guesses or self._is_bootstrap(path)) and self.graph.find_disabled(path) is None
 
     def may_guess_release(self, chart: str) -> bool:
-        """A sync object that cannot be followed would state another name and other values."""
-        return self.may_guess(chart) and bool(self._scope or not self.graph.gaps)
+        """A sync object would state another name and other values, even one that nothing applies."""
+        is_unknown = bool(self._scope or not self.graph.gaps) and not self._list_naming(chart)
+        return is_unknown and self.may_guess(chart)
+
+    def _list_naming(self, chart: str) -> list[str]:
+        """Return the files of the HelmReleases and Applications that name a chart."""
+        applications = (target for target in self.graph.written if target.is_chart and target.folder == chart)
+        return [
+            *(file for (file, _), named in self._releases.items() if named == chart),
+            *(target.file for target in applications if not sample_rank(target.file)),
+        ]
 
     def choose_units(self, survey: Survey) -> tuple[list[Unit], Sequence[str]]:
         """Return the folders from which pipelines are formed, and the user's folders if they still apply."""
@@ -151,7 +161,10 @@ class Deployed:
                 and not self.may_guess_release(chart)
                 and chart_serves_model(graph.builder, chart)
             ):
-                yield LeftOut(chart or ".", f"{cause}. To take it, write a ChartRelease")
+                naming = (
+                    f"{file} names this chart, but {self.explain(file)}" for file in self._list_naming(chart)
+                )
+                yield LeftOut(chart or ".", next(naming, f"{cause}. To take it, write a ChartRelease"))
 
     def _is_unlisted(self, file: str) -> bool:
         """Return whether a file is not deployed, although others in its folder are."""
@@ -209,6 +222,7 @@ class Deployed:
         files = {
             path for path, raw in builder.contents.items() if b"HelmRelease" in raw and mentions_engine(raw)
         }
+        files |= {file for (file, _), chart in self._releases.items() if chart_serves_model(builder, chart)}
         files -= self.graph.reached | builder.list_read([OVERLAY_FOLDER])
         if self._scope:
             disabled = [

@@ -41,7 +41,7 @@ from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.post_build import substitute_document
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_folders import SyncFolders
+from gitops_rollout.source.sync_folders import SyncFolders, _target_cluster
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 _PATH_FIELD = re.compile(r"path|chartHome|valueFiles|valuesFile|additionalValuesFiles")
@@ -86,13 +86,12 @@ class Inventory:
             ):
                 yield target
         finder = _ValuesFinder(survey)
-        released = b"".join(raw for raw in builder.contents.values() if b"HelmRelease" in raw)
+        released = set(charts._find_local_releases(builder).values())
         dependencies = {path for chart in chart_folders for path in self._list_dependencies(chart)}
         for chart in (chart for chart in chart_folders if chart not in dependencies):
-            is_released = re.search(rb"chart: .?\.?/?%b/?\W*$" % re.escape(chart.encode()), released, re.M)
             parts = (chart, *filter(None, self._list_dependencies(chart)))
             serves = any(charts.chart_serves_model(builder, part) for part in parts)
-            if chart not in reached and not is_released and serves:
+            if chart not in reached and chart not in released and serves:
                 for file in finder.find(chart).values() or [""]:
                     helm: Object = {"valueFiles": [f"/{file}"] if file else []}
                     yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
@@ -210,7 +209,7 @@ class Inventory:
             title_site(target),
             _index((value for _, value in objects), namespace),
             environment_of(target.folder) or environment_of(posixpath.splitext(target.lineage[-1].file)[0]),
-            _cluster_of(target),
+            _target_cluster(target.syncer),
             is_assumed=target.is_assumed and bool(self.graph.written or self.graph.gaps),
         )
 
@@ -314,7 +313,11 @@ def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
     named: dict[tuple[str, ...], Target] = {}
     for target in targets:
         root = parent_folder(target.lineage[-1].file)
-        name = (title_site(target),) if target.is_assumed else (target.title, root, _cluster_of(target))
+        name = (
+            (title_site(target),)
+            if target.is_assumed
+            else (target.title, root, _target_cluster(target.syncer))
+        )
         keys = ((*name, str(number)) for number in count())
         named[next(key for key in keys if key not in named)] = target
     return named
@@ -335,12 +338,6 @@ def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
     if isinstance(value, str) and _PATH_FIELD.fullmatch(field):
         pattern = re.sub(r"\{\{.*?\}\}|\$\{.*?\}|\*\*/", "*", value)
         yield re.sub(r"^(\$[^/]*|\.\.?(?=/|$)|/)+", "", pattern).rstrip("/") or "*"
-
-
-def _cluster_of(target: Target) -> str:
-    destination = at(target.syncer, "spec", "destination")
-    name = text(at(destination, "name") or at(destination, "server"))
-    return "in-cluster" if name.startswith("https://kubernetes.default") else name
 
 
 def _is_config(built: Built, namespace: str, names: Sequence[Json]) -> bool:

@@ -20,7 +20,7 @@ from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.lint.manifests.sync_objects import is_sync_tool_object, syncs_output
-from gitops_rollout.source.sync_folders import SyncFolders, list_synced_folders
+from gitops_rollout.source.sync_folders import SyncFolders, _target_namespace, list_synced_folders
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 _KINDS = ("Kustomization", "Application", "ApplicationSet")
@@ -70,7 +70,7 @@ class Target:
 
     @property
     def namespace(self) -> str:
-        return text(self.source.get("targetNamespace") or at(self.syncer, "spec", "destination", "namespace"))
+        return _target_namespace(self.syncer)
 
     @cached_property
     def entries(self) -> list[str]:
