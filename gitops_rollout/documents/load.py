@@ -95,14 +95,19 @@ class Document:
 
 
 def load(
-    raw: bytes, limits: Limits, *, version_keys: frozenset[str] = frozenset(), allows_repeats: bool = False
+    raw: bytes,
+    limits: Limits,
+    *,
+    version_keys: frozenset[str] = frozenset(),
+    allows_repeats: bool = False,
+    text_words: frozenset[str] = frozenset(),
 ) -> tuple[Document, ...]:
     """Read every non-empty document. Raises Unreadable if any part of the file is invalid.
 
     Aliases and merge keys are expanded into copies, so no two parts of a value share an object. An explicit
     key overrides a merged one. A decimal number under one of `version_keys` is read as the text that was
     written, so that version 1.10 does not become 1.1. With `allows_repeats`, a key may be repeated with the
-    same value.
+    same value. `text_words` are strings even without quotes.
     """
     if len(raw) > limits.file_bytes:
         raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
@@ -111,7 +116,7 @@ def load(
         text = raw.decode("utf-8").removeprefix(_BOM).replace(f"\n{_BOM}", "\n")
     except UnicodeDecodeError as error:
         raise encoding_error(error) from None
-    reader = _YamlReader(text, limits, version_keys, allows_repeats)
+    reader = _YamlReader(text, limits, version_keys, allows_repeats, text_words)
     values = [(reader.document, node.start_mark, value) for node, value in reader.documents()]
     boundaries = DocumentBoundaries(text)  # only now: the reader has limited the number of documents
     return tuple(
@@ -143,6 +148,7 @@ class _YamlReader:
     limits: Limits
     version_keys: frozenset[str]
     allows_repeats: bool
+    text_words: frozenset[str]
     document: int = 0
     nodes: int = 0
     size: int = 0
@@ -240,7 +246,7 @@ class _YamlReader:
 
     def _scalar(self, node: yaml.ScalarNode) -> Json:
         self._count_text(node)
-        if node.tag in _TEXT_TAGS:
+        if node.tag in _TEXT_TAGS or node.value in self.text_words:
             return str(node.value)
         if node.tag == _STANDARD_TAG_PREFIX + "binary":
             return self._decode_binary(node)
@@ -264,7 +270,7 @@ class _YamlReader:
             message = "a key must be a string, not a list or a mapping"
             raise template_error_or(self.text, self.document, self._error_at(node, "BAD_KEY", message))
         self._count_text(node)
-        if node.tag in _TEXT_TAGS:
+        if node.tag in _TEXT_TAGS or node.value in self.text_words:
             return str(node.value)
         if node.tag != "" and node.tag not in _TYPES_BY_TAG:
             raise self._bad_tag_error(node)

@@ -40,12 +40,6 @@ def _indent_on_new_line(width: int, value: str) -> str:
     return _replace("\n", "\n" + " " * width, "\n" + value)
 
 
-def _print(*values: Json) -> str:
-    if not all(isinstance(value, str) for value in values):
-        raise ValueError("print is supported only for strings")
-    return "".join(map(str, values))
-
-
 _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "and": lambda *values: next((value for value in values if not value), values[-1]),
     "or": lambda *values: next(filter(None, values), values[-1]),
@@ -57,7 +51,6 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "hasKey": lambda value, key: key in value,
     "has": lambda member, values: member in values,
     "list": lambda *values: [*values],
-    "print": _print,
     "index": _index,
     "print": lambda *texts: "".join(texts),
     "base": posixpath.basename,

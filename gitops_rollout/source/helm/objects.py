@@ -58,14 +58,17 @@ class RenderedObject:
         return f"{format_path(path)} of {title}" if steps else title
 
 
-def parse_output(output: bytes, limits: Limits) -> list[RenderedObject]:
+def parse_output(
+    output: bytes, limits: Limits, text_words: frozenset[str] = frozenset()
+) -> list[RenderedObject]:
     """Split helm's output into objects, dropping empty documents and flattening lists. Raises NotRendered."""
     _, *parts = _SOURCE_COMMENT.split(output)
     objects: list[RenderedObject] = []
     for name, raw in zip(parts[::2], parts[1::2], strict=True):
         template = name.decode("utf-8", "replace")
         try:
-            documents = load(raw, limits, allows_repeats=True)  # the user may not own the template
+            # The user may not own the template.
+            documents = load(raw, limits, allows_repeats=True, text_words=text_words)
         except Unreadable as error:
             message = f"the output of {template} cannot be read: {error.problem.message}"
             raise NotRendered(error.problem.code, message) from None

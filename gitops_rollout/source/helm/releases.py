@@ -28,7 +28,7 @@ from gitops_rollout.source.helm.archives import Budget, Chart
 from gitops_rollout.source.helm.chart_files import ChartFiles, read_chart_name
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.origins.argocd import read_application
-from gitops_rollout.source.helm.origins.differences import check_differences
+from gitops_rollout.source.helm.origins.differences import _check_differences
 from gitops_rollout.source.helm.origins.flux import read_helm_release
 from gitops_rollout.source.helm.origins.inputs import append_digest, merge_values, read_values_files
 from gitops_rollout.source.helm.origins.lookup import GROUPS, Lookup
@@ -144,7 +144,7 @@ class Releases:
                 release = read_application(item, spec, manifest, lookup)
             namespace, name = (text(at(manifest, "metadata", part)) for part in ("namespace", "name"))
             is_published = (namespace, spec.origin.kind, name) in self._parser.chart_access.published
-            found = check_differences(
+            found = _check_differences(
                 lookup.differences, spec.origin.ignore_fields, is_published=is_published
             )
             release = replace(release, tool=replace(release.tool, warnings=(*release.tool.warnings, *found)))

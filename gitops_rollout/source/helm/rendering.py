@@ -22,8 +22,8 @@ from gitops_rollout.source.helm import probes
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import (
-    list_builtin_kinds,
-    select_builtin_kinds,
+    _list_builtin_kinds,
+    _select_builtin_kinds,
     warn_of_missing_apis,
 )
 from gitops_rollout.source.helm.chart_files import parse_chart_files
@@ -34,7 +34,7 @@ from gitops_rollout.source.helm.objects import (
     find_differences,
     parse_output,
 )
-from gitops_rollout.source.helm.origins.variables import keep_quotes, require_copied, restore_variables
+from gitops_rollout.source.helm.origins.variables import _keep_quotes, require_copied, restore_variables
 from gitops_rollout.source.helm.release import NotRendered, Release
 from gitops_rollout.source.helm.runner import ChartInput, HelmError, HelmRunner
 from gitops_rollout.source.helm.versions import decouple_from_version
@@ -61,7 +61,7 @@ class Rendering:
         chart, warnings = _without_remote_schemas(given.chart)
         given = replace(given, chart=chart)
         check_aliases(self.helm, self.release, chart)
-        kinds = select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
+        kinds = _select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
         objects, more = self._with_apis(kinds)._render_checked(given)
         return objects, [*warnings, *more]
 
@@ -75,10 +75,10 @@ class Rendering:
         if variables:
             require_copied(variables, given, objects, self._render_variant)
         warnings += self._check_lookups(given)
-        warnings += warn_of_missing_apis(
-            given, self.release.spec, objects, partial(self._render_with_apis, given)
-        )
-        pins = self.release.spec.pinned_versions
+        spec = self.release.spec
+        render_with = partial(self._render_with_apis, given)
+        warnings += warn_of_missing_apis(given, spec.api_versions, objects, render_with, spec.kube_version)
+        pins = spec.pinned_versions
         pinned = probes.pin_versions(given, pins)
         if pinned != given:
             objects, notes = decouple_from_version(
@@ -86,7 +86,7 @@ class Rendering:
             )
             warnings += notes
         if variables:
-            objects = keep_quotes(variables, given, objects, self._render_variant)
+            objects = _keep_quotes(variables, given, objects, self._render_variant)
         objects = self.post_render(objects)
         if variables is not None:
             objects = [restore_variables(found, variables) for found in objects]
@@ -98,7 +98,7 @@ class Rendering:
 
     def _render_unchecked(self, given: ChartInput) -> list[Json]:
         """Return the objects without the hooks, even if they differ each time. Raises NotRendered."""
-        rendering = self._with_apis(list_builtin_kinds(self.release.spec.kube_version))
+        rendering = self._with_apis(_list_builtin_kinds(self.release.spec.kube_version))
         everything = rendering._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
         objects = self.post_render([found for found in everything if not found.hooks])
         if variables := self.release.tool.variables:
@@ -107,7 +107,9 @@ class Rendering:
 
     def _run_helm(self, given: ChartInput) -> list[RenderedObject]:
         try:
-            return parse_output(self.helm.template(self.release, given), self.limits)
+            return parse_output(
+                self.helm.template(self.release, given), self.limits, self.release.tool.text_words
+            )
         except HelmError as error:
             raise NotRendered(
                 "HELM_FAILED", f"helm failed: {_mask_error(str(error), given, self.limits)}"
@@ -141,7 +143,8 @@ class Rendering:
             output = probes.restore_unevaluated(self.helm.template(self.release, variant))
         except HelmError:
             return None
-        return [found for found in parse_output(output, self.limits) if not found.hooks]
+        objects = parse_output(output, self.limits, self.release.tool.text_words)
+        return [found for found in objects if not found.hooks]
 
     def _with_apis(self, apis: Sequence[str]) -> "Rendering":
         spec = self.release.spec.model_copy(update={"api_versions": [*self.release.spec.api_versions, *apis]})

@@ -11,7 +11,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.source.application_sets import merge_patch
 from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.helm.origins.differences import find_unknown_fields
+from gitops_rollout.source.helm.origins.differences import _find_unknown_fields
 from gitops_rollout.source.helm.origins.lookup import Lookup, unsupported
 from gitops_rollout.source.helm.origins.shapes import check_overrides, check_spec
 from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
@@ -40,7 +40,7 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         )
         folder = _resolve("", text(source.get("path")))
         source = _with_overrides(source, folder, name, lookup)
-    lookup.differences.extend(find_unknown_fields("Application", spec | {"sources": [*sources, source]}))
+    lookup.differences.extend(_find_unknown_fields("Application", spec | {"sources": [*sources, source]}))
     helm = mapping(source.get("helm"))
     for field in sorted(source.keys() & {"plugin", "kustomize"}):
         raise unsupported(f"{field} of the Application's source", "only Helm's own options are applied")
@@ -59,7 +59,7 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         "api_versions": [*own.api_versions, *map(text, sequence(helm.get("apiVersions")))]
     }
     if helm.get("kubeVersion"):
-        stated["kube_version"] = str(helm["kubeVersion"])
+        stated["kube_version"] = re.split("[-+]", str(helm["kubeVersion"]))[0]  # as Argo CD does
     if helm.get("skipCrds"):
         stated["crds"] = Crds.SKIP
     return Release(
@@ -135,8 +135,12 @@ class _HelmSource:
     def _expand(self, written: str) -> str:
         def look_up(match: re.Match[str]) -> str:
             if (value := self.environment.get(match[1].strip("{}"))) is None:
+                # Any other word after a dollar sign may be part of a password.
+                shown = (
+                    match[0][:60] if match[1].strip("{").startswith(("ARGOCD_", "KUBE_")) else "a variable"
+                )
                 raise unsupported(
-                    "a variable in the Helm source", "only Argo CD knows it. Write a dollar sign as $$"
+                    f"{shown} in the Helm source", "only Argo CD knows it. Write a dollar sign as $$"
                 )
             return value
 

@@ -30,7 +30,7 @@ _INPUTS = (
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class _Difference:
     field: str
     """As `spec.from.ignoreFields` names it."""
     reason: str
@@ -38,7 +38,7 @@ class Difference:
     refuses_published: bool = False
 
 
-def find_unknown_fields(kind: str, spec: Json, prefix: str = "") -> Iterator[Difference]:
+def _find_unknown_fields(kind: str, spec: Json, prefix: str = "") -> Iterator[_Difference]:
     for path in _list_unknown_fields({"kind": kind, "spec": spec}):
         if path.startswith("syncPolicy.") and kind == "Application":  # `adopt` checks the live ones
             continue
@@ -46,11 +46,11 @@ def find_unknown_fields(kind: str, spec: Json, prefix: str = "") -> Iterator[Dif
         near = get_close_matches(path.rpartition(".")[2][:60], _INPUTS, n=1, cutoff=0.8)
         reason = f"it may be `{near[0]}`, misspelt or misplaced" if near else "this release does not know it"
         field = "".join(letter if letter.isprintable() else "?" for letter in f"{prefix}spec.{path[:200]}")
-        yield Difference(field, reason, refuses_published=bool(near))
+        yield _Difference(field, reason, refuses_published=bool(near))
 
 
-def check_differences(
-    differences: Collection[Difference], ignored: Collection[str], *, is_published: bool
+def _check_differences(
+    differences: Collection[_Difference], ignored: Collection[str], *, is_published: bool
 ) -> Iterator[Problem]:
     """Yield a warning for each difference that is not ignored, or raise NotRendered."""
     for difference in dict.fromkeys(differences):

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.semantics.flux_variables import (
-    AS_STRING,
+    _AS_STRING,
     EXPRESSION,
     Variables,
     list_open_variables,
@@ -67,7 +67,7 @@ def require_copied(
                 raise NotRendered("HELM_UNSUPPORTED", message)
 
 
-def keep_quotes(
+def _keep_quotes(
     expressions: Sequence[str],
     given: ChartInput,
     objects: Sequence[RenderedObject],
@@ -109,7 +109,7 @@ def restore_variables(rendered: RenderedObject, expressions: Sequence[str]) -> R
     used = {token: expression for token, expression in by_token.items() if token in content}
 
     def restore(string: str) -> str:
-        string = string.replace("$", "$$").replace(_QUOTED, AS_STRING)
+        string = string.replace("$", "$$").replace(_QUOTED, _AS_STRING)
         return re.sub("|".join(used), lambda match: used[match[0]], string)
 
     value = map_strings(rendered.value, restore) if used else rendered.value
