@@ -44,7 +44,7 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 .DEFAULT_GOAL := help
 .PHONY: help demo trial check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
 .PHONY: test-ci test-changed test-image test-release ci-rank
-.PHONY: test-vllm test-node test-upstream compare prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: test-vllm test-node test-upstream test-differential compare prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 .PHONY: apt-update check-tag dist image publish
 
 help:
@@ -61,6 +61,7 @@ help:
 	@echo "make ci-rank      measure the tests, and choose the ranked ones of tests/ci.tsv again; needs Python 3.14"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
+	@echo "make test-differential compare our rendering with the real Flux and Argo CD; option: RECORD=1"
 	@echo "make test-upstream test with the real Kthena, Dynamo, Flux and Argo CD; see CONTRIBUTING.md"
 	@echo "make test-vllm    test the probe and the checks on real vLLM, without a GPU; installs 9 GB, needs Linux"
 	@echo "make test-node    run the built image, failing pods and the trial on a real kubelet; needs root and cgroup v1; option: RECORD=1"
@@ -158,6 +159,9 @@ test-oldest: $(INSTALLED)
 test-upstream: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
 	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production*.py -k "real-flux or real-argocd"
+
+test-differential: programs
+	tests/e2e/isolated $(BIN)/pytest -m "slow or real" $(if $(filter 1,$(RECORD)),--update-golden) tests/source/differential
 
 compare: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest --capture=no --tb=short tests/peer/compare.py
