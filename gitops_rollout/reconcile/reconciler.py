@@ -54,6 +54,7 @@ from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
+from gitops_rollout.reconcile.objects.former_products import keep_former_products
 from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
 from gitops_rollout.reconcile.objects.open_variables import VariableGuard
 from gitops_rollout.reconcile.objects.passthrough import (
@@ -547,6 +548,7 @@ class Reconciler:
         policies = PolicyExtender(snapshot, states)
         passthrough, unneeded_copies = policies.extend(passthrough, leaving)
         files_to_remove |= unneeded_copies
+        passthrough, former_products = keep_former_products(snapshot, passthrough, decisions.needs)
         variables = VariableGuard(snapshot)
         passthrough = variables.hold(passthrough)
         workloads_changed = any(staged.has_changes for staged in decisions.staged)
@@ -575,6 +577,7 @@ class Reconciler:
         decisions.awaits_sync = mover.awaits_sync or variables.awaits_sync
         warnings = (
             *warnings,
+            *former_products,
             *mover.warnings,
             *variables.warnings,
             *user_routes.warnings,

@@ -124,13 +124,22 @@ def _config_map_references(value: Json, namespace: str) -> Iterator[Object]:
             yield from _config_map_references(member, namespace)
 
 
+PRODUCT_NAMES = {
+    "ExternalSecret": ("spec", "target", "name"),
+    **dict.fromkeys(
+        ("VaultStaticSecret", "VaultDynamicSecret", "VaultPKISecret"), ("spec", "destination", "name")
+    ),
+}
+"""The kinds that can give their Secret another name than their own, with the path of that name."""
+
+
 def produced_kind(kind: str) -> str:
     """Return the kind that pods end up using: a SealedSecret or an ExternalSecret produces a Secret."""
     return next((produced for produced in ("Secret", "ConfigMap") if kind.endswith(produced)), kind)
 
 
 def produced_object(manifest: Json) -> tuple[str, str]:
-    """Return the (kind, name) by which pods refer to an object. An ExternalSecret may rename its Secret."""
+    """Return the (kind, name) by which pods refer to an object."""
     kind, name = text(at(manifest, "kind")), text(at(manifest, "metadata", "name"))
-    target = text(at(manifest, "spec", "target", "name")) if kind == "ExternalSecret" else ""
+    target = text(at(manifest, *PRODUCT_NAMES[kind])) if kind in PRODUCT_NAMES else ""
     return produced_kind(kind), target or name

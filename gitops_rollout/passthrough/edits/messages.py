@@ -39,9 +39,10 @@ def _describe_kept(kept: KeptField) -> str:
             "changes these by the same factor"
         )
     if kept.keeping is Keeping.KEYS:
+        remote = ". Keep its remote value too, or the whole Secret stops refreshing"
         return (
             f"{kept.title} keeps {_name_keys(kept)} while {kept.revision} runs or is in the rollback window. "
-            "To revoke it now, write it with another value"
+            f"To revoke it now, write it with another value{remote if kept.kind == 'ExternalSecret' else ''}"
         )
     if kept.keeping is Keeping.SHARED:
         return f"spec.{kept.field} of {kept.title} also covers {kept.revision}, while that has pods"

@@ -6,7 +6,7 @@ Start with `passthrough`, which compares them with the output (`PassThrough`) an
 clone and push nothing.
 
 - Removed objects: `still_needed` finds those that a workload still references, and `packed_needs` stores the
-  references compactly.
+  references compactly. `former_products` keeps a Secret whose producer was pointed at another name.
 - ConfigMaps: `config_maps` holds the plain name of a versioned one for running pods, with `plain_name_cache`.
 - Routes: `routes_and_folders` finds source routes that generated ones replace or conflict with, and the
   folders that the aggregate kustomizations list. `shared_routes` removes the rules that were taken over, and

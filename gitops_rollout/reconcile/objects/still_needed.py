@@ -25,7 +25,7 @@ from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.references import produced_kind, produced_object
+from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_kind, produced_object
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.deletion_confirmations import entry_names
@@ -209,8 +209,7 @@ def _published_names(snapshot: Snapshot, folder: str) -> Iterator[tuple[str, str
     """Yield the (kind, name) by which pods refer to each object that is or will be published in a folder."""
     listing, desired = snapshot.passthrough.listings.get(folder), snapshot.passthrough.desired.get(folder, ())
     for wanted in desired:
-        # Parsing is slow, and only an ExternalSecret can produce an object of another name.
-        renames = wanted.kind == "ExternalSecret"
+        renames = wanted.kind in PRODUCT_NAMES  # parsing is slow
         yield (
             produced_object(read_object(wanted.raw)) if renames else (produced_kind(wanted.kind), wanted.name)
         )

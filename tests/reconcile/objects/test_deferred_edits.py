@@ -5,6 +5,7 @@ import json
 import pytest
 import yaml
 
+from gitops_rollout.kinds.revision.references import produced_object
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import run
@@ -371,6 +372,37 @@ def is_published(world, manifest):
     path = f"rollouts/{value['metadata']['namespace']}/_others/{kind}-chat.yaml"
     published = json.loads(json.dumps(yaml.safe_load(world.read(path))))
     return published | {"metadata": value["metadata"]} == json.loads(json.dumps(value))
+
+
+def list_produced(world):
+    paths = (path for path in world.tree() if "/_others/" in path and "secret." in path)
+    return sorted(produced_object(yaml.safe_load(world.read(path)))[1] for path in paths)
+
+
+@pytest.mark.parametrize(
+    ("api_version", "kind", "field"),
+    [
+        ("external-secrets.io/v1", "ExternalSecret", "target"),
+        ("secrets.hashicorp.com/v1beta1", "VaultStaticSecret", "destination"),
+    ],
+)
+def test_secret_outlives_the_edit_that_renames_it_until_no_revision_needs_it(world, api_version, kind, field):
+    def rename(name, tag):
+        pods = chat(tag).replace(
+            "key: token\n                  name: chat", f"key: token\n                  name: {name}"
+        )
+        return {"secret": thing(api_version, kind, spec={field: {"name": name}}), "chat": pods}
+
+    start(world, **rename("first", 1), policy=rollout(SERVING, "Service/chat", rollbackWindow=0))
+    assert DEFERRED in codes(commit(world, **rename("second", 2)))
+    world.merge()
+    world.poll(Command.ABORT)
+    world.settle()
+    assert list_produced(world) == ["first", "second"]
+
+    commit(world, **rename("third", 3))
+    merge_until(world, None, "chat")
+    assert (set(selected(world, "chat")), list_produced(world)) == ({"3"}, ["third"])
 
 
 @pytest.mark.parametrize("write", [sealed, external])
