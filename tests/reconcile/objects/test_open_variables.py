@@ -1,10 +1,12 @@
 """An object with Flux's variables is not published to a sync that would apply them as text."""
 
+import secrets
+
 import pytest
 import yaml
 
 from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.semantics.flux_variables import mark_for_flux
+from gitops_rollout.semantics.flux_variables import Variables, mark_for_flux
 from tests.onboarding.manifests import flux
 from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import RunningOutput, dump
@@ -67,12 +69,25 @@ def test_secret_waits_until_its_sync_substitutes(team, path, lacking, fixed):
 def test_published_secret_stays_but_gains_no_variable(team):
     assert "is published without the value of TOKEN" in str(team.poll().warnings)
     sync_with(team, OTHERS)
-    assert "gets wrong values" in str(team.poll().warnings)
+    assert "cannot be applied" in str(team.poll().warnings)
 
     commit_secret(team, "KEY", "TOKEN")
     team.settle()
     assert yaml.safe_load(team.read(FILE))["stringData"] == {"TOKEN": "${TOKEN}"}
     assert "secret-hub" in team.read(f"{OTHERS}/kustomization.yaml")
+
+
+def test_api_server_refuses_the_secret_unless_its_variables_were_substituted(team, server):
+    team.poll()
+    namespace = secrets.token_hex(4)
+    assert server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}}).status == 201
+    published = team.read(FILE).replace("serving", namespace)
+    substituted, _ = Variables({"TOKEN": "real"}).substitute(published)
+    assert server.apply(yaml.safe_load(substituted), "secrets").status == 201
+
+    refused = server.apply(yaml.safe_load(published), "secrets")
+
+    assert (refused.status, "NEEDS_FLUX_POSTBUILD" in refused.message) == (422, True)
 
 
 def test_secret_waits_while_its_sync_cannot_be_read(team, monkeypatch):
