@@ -14,10 +14,11 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import read_published_state
+from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.rollout.state.facts import Answer, Finding, SyncState
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.rollout_file import BadRolloutFile, parse_rollout_file
 
@@ -90,6 +91,12 @@ class LiveStatus:
             followed = report.state.followed_services if report.state else ()
             folders = self._syncers.folders_of_services(report.key.namespace, followed)
             errors += map(self._syncers.error_of, folders)
+        others = f"{report.key.namespace}/{OTHERS}"
+        if not self.observer.is_unreachable and self._syncers.state_of(others) is SyncState.REFUSED:
+            statuses.append(
+                SyncStatus(Answer.NO, "WaitingForSync", f"the objects in {others} are not applied")
+            )
+            errors.append(self._syncers.error_of(others))
         status = worst_sync_status(statuses)
         if error := next(filter(None, errors), ""):
             status = replace(status, message=f"{status.message}; {error}", tool_error=error)
@@ -106,7 +113,6 @@ class LiveStatus:
 
     @cached_property
     def _syncers(self) -> OutputSyncers:
-        """Read at most once, and only if something is not synced."""
         return OutputSyncers(find_sync_tools(self.observer), self.root)
 
 

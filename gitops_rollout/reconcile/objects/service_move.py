@@ -11,18 +11,28 @@ the cluster shows the one before:
 3. `_others` leaves the Service out, and `_services` gets its copy.
 
 A Service never moves back, because Argo CD would refuse all of `_others` for it.
+
+Its other edits belong with those of the objects beside it, such as an Ingress that names its port. So while
+`_others` is not applied, only its selector and its target ports change.
 """
 
+import json
+import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
 from gitops_rollout.cluster.sync_tools.owners import TRACKING_ID, marks_of
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, SOURCE_SPEC
+from gitops_rollout.kinds.observation.ports import target_of
+from gitops_rollout.kinds.values import without
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.root import OTHERS, is_user_file, listed_resources, path_taken_problem
@@ -37,6 +47,8 @@ from gitops_rollout.output.render.services_folder import (
     render_copy,
     service_reference,
 )
+from gitops_rollout.passthrough.edits.messages import EDIT_DEFERRED
+from gitops_rollout.passthrough.edits.services import pair_ports
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
@@ -55,8 +67,37 @@ def refresh_copies(output: Output, changes: Mapping[str, bytes]) -> dict[str, by
     for path, raw in changes.items():
         namespace, _, file = path.partition(f"/{OTHERS}/")
         if file.startswith(_PREFIX) and output.has_file(namespace, SERVICES, file):
-            copies[f"{namespace}/{SERVICES}/{file}"] = render_copy(namespace, raw, protect=True)
+            original, copy = (
+                output.listing(f"{namespace}/{part}").files.get(file) for part in (OTHERS, SERVICES)
+            )
+            is_current = not (original and copy) or copy == render_copy(namespace, original, protect=True)
+            wanted = raw if is_current else _with_routing(copy or b"", raw)
+            copies[f"{namespace}/{SERVICES}/{file}"] = render_copy(namespace, wanted, protect=True)
     return copies
+
+
+def _with_routing(applied: bytes, wanted: bytes) -> bytes:
+    """Return the applied Service with the fields of the wanted one that choose its pods."""
+    old = read_object(applied)
+    new = read_object(wanted)
+    if not sequence(at(old, "spec", "ports")):
+        return wanted
+    pairs = pair_ports(old, new)
+    targets = {json.dumps(before): target_of(after) for before, after in pairs if before and after}
+    ports: list[Json] = [
+        port
+        if (target := targets.get(json.dumps(port))) in (None, target_of(port))
+        else {**port, "targetPort": target}
+        for port in map(mapping, sequence(at(old, "spec", "ports")))
+    ]
+    service = with_at(
+        with_at(old, ("spec", "ports"), ports), ("spec", "selector"), at(new, "spec", "selector")
+    )
+    records = {
+        name: value for name in (FOLLOWS, SOURCE_SPEC) if (value := at(new, "metadata", "annotations", name))
+    }
+    annotations = without(mapping(at(old, "metadata", "annotations")), (FOLLOWS, SOURCE_SPEC)) | records
+    return emit(with_at(service, ("metadata", "annotations"), annotations)).encode()
 
 
 @dataclass
@@ -145,12 +186,35 @@ class _Namespace:
         resources = self._render_check(replace(check, waiting=waiting))
         for name in copied | (moving - waiting):
             if name in services and (original := self._after(_file(name))):
-                resources[_file(name)] = render_copy(self.name, original, protect=True)
+                resources[_file(name)] = self._render_copy(name, original, published.get(_file(name), b""))
             elif leaving := self._render_leaving(name, published.get(_file(name))):
                 resources[_file(name)] = leaving
         resources[_KUSTOMIZATION] = render_kustomization(sorted(resources))
         files |= {f"{folder}/{file}": raw for file, raw in resources.items()}
         return files | {f"{self.name}/{OTHERS}/{_KUSTOMIZATION}": patches.add_to(after)}
+
+    def _render_copy(self, name: str, original: bytes, published: bytes) -> bytes:
+        """Render a Service without the edits that a blocked `_others` has not applied."""
+        mover = self.mover
+        output = mover.output
+        folder = f"{self.name}/{OTHERS}"
+        wanted = render_copy(self.name, original, protect=True)
+        for syncer in mover.snapshot.syncers.of_folder(folder) if mover.read_live and published else ():
+            # Flux names the commit that it has applied. Argo CD does not, once a later one is refused.
+            commit = text(at(syncer.live, "status", "lastAppliedRevision")).rpartition(":")[2]
+            is_known = re.fullmatch("[0-9a-f]{40,64}", commit) and output.repository.has(commit)
+            applied = output.repository.read(commit, output.path(folder, _file(name))) if is_known else None
+            if applied == original or (applied is None and published == wanted):
+                continue
+            deferred = render_copy(self.name, _with_routing(applied or published, original), protect=True)
+            if deferred == render_copy(self.name, _with_routing(original, original), protect=True):
+                continue
+            mover.awaits_sync = True  # this commit may be the one that blocks the folder
+            if syncer.error:
+                message = f"the edit of Service {name} waits for the rest of this folder: {syncer.error}"
+                mover.warnings.append(Problem(file=output.path(folder), code=EDIT_DEFERRED, message=message))
+                return deferred
+        return wanted
 
     @property
     def _may_have_lost_copies(self) -> bool:

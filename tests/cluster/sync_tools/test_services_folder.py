@@ -88,6 +88,39 @@ def test_abort_from_all_traffic_needs_no_other_object(stage, environment):
     assert "immutable" in stage.typed("doctor").out
 
 
+def read_ports(stage):
+    return [port["port"] for port in stage.live("Service", "chat")["spec"]["ports"]]
+
+
+@pytest.mark.parametrize("is_one_commit", [False, True])
+def test_new_port_waits_for_the_blocked_objects_beside_it_and_status_says_so(
+    stage, environment, is_one_commit, request
+):
+    if is_one_commit and environment.tool.name == "argocd":
+        reason = "Argo CD does not report the last commit that it applied"
+        request.applymarker(pytest.mark.xfail(strict=True, reason=reason))
+    watch_clients(stage)
+    run_until(stage, lambda: has_moved(stage))
+    commit_objects(stage, notes=NOTES.replace("first", "second"))
+    for _ in range(0 if is_one_commit else 2):
+        stage.turn()
+    commit_objects(stage, service=service({"app": "chat"}, ports=[{"port": 81, "targetPort": 8000}]))
+    for _ in range(3):
+        stage.turn()
+
+    status = stage.typed("status", "chat").out
+    assert (read_ports(stage), "immutable" in status, "cluster matches" in status) == ([80], True, False)
+
+    stage.change("engine:1", "engine:2")
+    run_until(stage, lambda: stage.images().get("engine:2") == 2)
+    assert stage.typed("abort", "chat").code == 0
+    stage.until("Aborted")
+    assert read_ports(stage) == [80]
+
+    commit_objects(stage, notes=NOTES)
+    run_until(stage, lambda: read_ports(stage) == [81])
+
+
 def test_undone_move_deletes_nothing_and_a_deletion_still_works(stage):
     watch_clients(stage)
     run_until(stage, lambda: has_moved(stage))
