@@ -25,7 +25,9 @@ rbac:
 
 networkPolicy:
   enabled: true
-  # Rules in addition to DNS, HTTPS, SSH, the API server, and port 9090 of pods.
+  # The namespaces whose pods the probe may call. Empty means all but kube-system.
+  probeNamespaces: []
+  # Rules in addition to those, DNS, HTTPS, SSH, the API server, and port 9090 of pods.
   extraEgress: []
   # All ingress is blocked by default.
   ingress: []

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 
 NAME = "gitops-rollout"
 IMAGE = {"repository": "registry.example.com/gitops-rollout"}
+ANY_PORT = [{"protocol": "TCP"}]
 
 
 def helm_template(namespace=NAME, **values):
@@ -41,7 +42,10 @@ def comparable(objects):
     found["Deployment", NAME]["spec"]["template"]["metadata"].pop("annotations", None)
     found["settings"] = read_settings(yaml.safe_load(found["ConfigMap", NAME]["data"].pop(f"{NAME}.yaml")))
     # kustomize leaves the selector empty, but the chart may share its namespace with other pods.
-    found["NetworkPolicy", NAME]["spec"].pop("podSelector")
+    policy = found["NetworkPolicy", NAME]["spec"]
+    policy.pop("podSelector")
+    # `init` writes that rule into an overlay, for the ports that it finds.
+    policy["egress"] = [rule for rule in policy["egress"] if rule.get("ports") != ANY_PORT]
     return found
 
 
@@ -54,6 +58,17 @@ def test_the_chart_renders_each_overlay(folder):
     settings, replicas = (folder / f"{NAME}.yaml").read_text(), 3 if folder.name == "replicas" else 1
     rendered = render(settings=settings, replicaCount=replicas, rbac={"dryRun": folder.name != "observe"})
     assert rendered == comparable(build_kustomization(folder))
+
+
+@pytest.mark.parametrize(
+    ("namespaces", "expected"), [([], ("NotIn", ["kube-system"])), (["serving"], ("In", ["serving"]))]
+)
+def test_the_network_policy_admits_the_probe(namespaces, expected):
+    result = helm_template(settings=settings_of("observe"), networkPolicy={"probeNamespaces": namespaces})
+    (policy,) = (value for value in yaml.safe_load_all(result.stdout) if value["kind"] == "NetworkPolicy")
+    (rule,) = (rule for rule in policy["spec"]["egress"] if rule["ports"] == ANY_PORT)
+    (selector,) = rule["to"][0]["namespaceSelector"]["matchExpressions"]
+    assert (selector["operator"], selector["values"]) == expected
 
 
 def test_the_chart_renders_the_optional_components_and_monitoring(tmp_path):

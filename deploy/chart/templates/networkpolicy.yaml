@@ -24,6 +24,19 @@ spec:
     - namespaceSelector: {}
     ports:
     - {protocol: TCP, port: 9090}
+  {{- if (include "gitops-rollout.access" . | fromYaml).observe }}
+  # The probe calls model servers on whichever port they use.
+  - to:
+    - namespaceSelector:
+        matchExpressions:
+        {{- with .Values.networkPolicy.probeNamespaces }}
+        - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}
+        {{- else }}
+        - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system]}
+        {{- end }}
+    ports:
+    - {protocol: TCP}
+  {{- end }}
   {{- with .Values.networkPolicy.extraEgress }}{{ toYaml . | nindent 2 }}{{ end }}
   {{- with .Values.networkPolicy.ingress }}
   ingress: {{ toJson . }}
