@@ -9,7 +9,7 @@ The change number of a workload's manifests keeps an older one from being applie
 
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.apply import messages
 from gitops_rollout.cluster.apply.field_conflicts import (
@@ -41,8 +41,10 @@ from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protect
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.passthrough.attachments.extension import restore_policy
+from gitops_rollout.revision.workload_objects import is_published_workload
 
 MAX_APPLY_ATTEMPTS = 4
+_REPLICAS = ("spec", "replicas")
 """How often to try a write whose object changed after it was read, which controllers often cause."""
 
 
@@ -251,6 +253,10 @@ def _dry_run(
         )
     if isinstance(after, Refusal):
         return messages.apply_refused(subject, after, manifest.value)
+    if _resets_count(prepared, after):
+        # Stay its owner until the autoscaler changes it.
+        body = with_at(prepared.request_body, _REPLICAS, at(live, *_REPLICAS))
+        return _dry_run(cluster, replace(prepared, request_body=body), subject)
     # If this manifest was applied before and is still in effect, skip the write by setting `after` to `live`.
     # Writing our spelling back (`1000m` for `1`) would only make the operator respell it again.
     may_be_respelled = (
@@ -259,6 +265,14 @@ def _dry_run(
         and (prepared.force or change_number_of(manifest.value) is not None)
     )
     return replace(prepared, after=live if may_be_respelled and is_in_effect(after, live) else after)
+
+
+def _resets_count(prepared: PreparedApply, after: Object) -> bool:
+    """Return whether a workload that leaves its count to the cluster would fall back to the default."""
+    is_omitted = (
+        is_published_workload(prepared.manifest.value) and at(prepared.request_body, *_REPLICAS) is None
+    )
+    return is_omitted and at(prepared.live, *_REPLICAS) not in (None, at(after, *_REPLICAS))
 
 
 def _force_if_allowed(

@@ -35,6 +35,7 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
             "So hand the count over before you merge. This changes no pod:",
         ]
     resource = f"{context.kind.kind.lower()}.{context.kind.api_versions[0].partition('/')[0]}"
+    spec_text = context.history[gate.revision].text
     managers = "(Flux: kustomize-controller, Argo CD: argocd-controller)"
     lines = [
         ChecklistHeading("By merging you confirm that another field manager owns these counts:"),
@@ -50,7 +51,7 @@ def replicas_gate_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> l
         "--show-managed-fields",
         "",
         *advice,
-        f"    echo '{_handover_manifest(key, context, gate)}' |",
+        f"    echo '{_handover_manifest(key, _object_name(key, context), spec_text, gate)}' |",
         f"        kubectl apply --server-side --field-manager={_HANDOVER} -f -",
     ]
     return [*lines, "", f"To keep the count in Git, {how_to_keep}, or leave this gate open."]
@@ -74,10 +75,14 @@ def _object_name(key: WorkloadKey, context: GateContext) -> str:
     return routing.object_name(context.state, context.state.stable) or key.name
 
 
-def _handover_manifest(key: WorkloadKey, context: GateContext, gate: Gate) -> str:
+def _describe_handover_command(key: WorkloadKey, name: str, spec_text: Object, gate: Gate) -> str:
+    manifest = _handover_manifest(key, name, spec_text, gate)
+    return f"echo '{manifest}' | kubectl apply --server-side --field-manager={_HANDOVER} -f -"
+
+
+def _handover_manifest(key: WorkloadKey, object_name: str, spec_text: Object, gate: Gate) -> str:
     """Return a JSON manifest with only the replica counts, to claim those fields by server-side apply."""
     names = gate.counts.keys()
-    spec_text = context.history[gate.revision].text
     components: list[Json] = [{"name": name, "replicas": gate.counts[name]} for name in sorted(names)]
     spec: Object = {"replicas": gate.counts[WHOLE]} if WHOLE in names else {"components": components}
     if WHOLE not in names and "services" in mapping(spec_text.get("spec")):
@@ -85,7 +90,7 @@ def _handover_manifest(key: WorkloadKey, context: GateContext, gate: Gate) -> st
     manifest: Object = {
         "apiVersion": spec_text.get("apiVersion"),
         "kind": key.kind,
-        "metadata": {"name": _object_name(key, context), "namespace": key.namespace},
+        "metadata": {"name": object_name, "namespace": key.namespace},
         "spec": spec,
     }
     return json.dumps(manifest)

@@ -12,6 +12,7 @@ from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.adopted_pods import select_adopted_pods
 from gitops_rollout.reconcile.rules.config_warning import note_unversioned_config
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
+from gitops_rollout.reconcile.rules.count_guard import guard_released_counts
 from gitops_rollout.reconcile.rules.deferred_edits import defer_edits
 from gitops_rollout.reconcile.rules.dry_run import _retry_controls, hold_refused_step, refuse_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
@@ -68,6 +69,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
             inputs, published.file.state, plan_with_senders(inputs, precomputed), cluster, plan_with_senders
         )
         planned = guard_uncounted_groups(inputs, planned, cluster, plan_with_senders)
+        planned = guard_released_counts(key, planned, cluster)
         # Without a valid spec only new gates wait. `gate_timing` cannot tell them from the open ones.
         unknown_policy = find_unknown_policy(inputs.desired, planned.state)
         if unread := SOURCE_UNREADABLE if source.repository_error else unknown_policy:
@@ -88,9 +90,13 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     if refused := refuse_controls(inputs, published.file, rendered, judge):
         inputs = refused
         rendered = plan_and_render(inputs)
-    files = published.file.files
     rendered = hold_refused_step(
-        rendered, files, open_gates, lambda hold: plan_and_render(inputs.with_holds(hold)), judge, inputs.now
+        rendered,
+        published.file.files,
+        open_gates,
+        lambda hold: plan_and_render(inputs.with_holds(hold)),
+        judge,
+        inputs.now,
     )
     return _retry_controls(rendered, inputs) if refused else rendered
 
