@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from fnmatch import fnmatch
 from typing import Any
 
+import yaml
+
 from tests.servers.sync_tools.objects import (
     Objects,
     SyncError,
@@ -27,6 +29,7 @@ VERSION = "argoproj.io/v1alpha1"
 APPLICATION, SET, PROJECT = ((VERSION, kind) for kind in ("Application", "ApplicationSet", "AppProject"))
 REFRESH, REFRESH_SET = "argocd.argoproj.io/refresh", "argocd.argoproj.io/application-set-refresh"
 TRACKING, FINALIZER = "argocd.argoproj.io/tracking-id", "resources-finalizer.argocd.argoproj.io"
+SKIP_RECONCILE = "argocd.argoproj.io/skip-reconcile"
 CRDS = (
     schemaless_crd(*APPLICATION, status=False),
     schemaless_crd(*SET),
@@ -58,7 +61,8 @@ def is_handled(value: Any) -> bool:
     is_syncing = "operation" in value and not value.get("status", {}).get("operationState", {}).get(
         "retryCount"
     )
-    return not is_syncing and not {REFRESH, REFRESH_SET} & annotations_of(value).keys()
+    is_skipped = annotations_of(value).get(SKIP_RECONCILE) == "true"
+    return is_skipped or not (is_syncing or {REFRESH, REFRESH_SET} & annotations_of(value).keys())
 
 
 class StandIn:
@@ -70,6 +74,8 @@ class StandIn:
         """The Applications of each ApplicationSet, by its uid."""
         self._commits: dict[tuple[str, str], str] = {}
         """The branches that were fetched in this tick."""
+        self._last_applied: dict[str, Any] = {}
+        """By tracking id: the last client-side apply. The next one removes the fields that it drops."""
 
     def tick(self) -> None:
         sets, applications = self._objects.list(*SET), self._objects.list(*APPLICATION)
@@ -77,6 +83,8 @@ class StandIn:
         for application_set in sets:
             self._reconcile_set(application_set, applications)
         for application in applications:
+            if annotations_of(application).get(SKIP_RECONCILE) == "true":
+                continue
             if "deletionTimestamp" in application["metadata"] and "operation" not in application:
                 self._finalize(application)
             elif self._is_due(application, REFRESH):
@@ -197,9 +205,14 @@ class StandIn:
         if not folder.is_dir():
             raise SyncError(f"{source['path']}: app path does not exist")
         targets = []
-        for value in self._repositories.build(
-            folder, source.get("kustomize", {}), recurse=bool(source.get("directory", {}).get("recurse"))
-        ):
+        directory = source.get("directory", {})
+        if included := directory.get("include"):  # it knows only a list of files
+            texts = ((folder / file).read_text() for file in included.strip("{}").split(","))
+            values = [value for text in texts for value in yaml.safe_load_all(text)]
+        else:
+            recurse = bool(directory.get("recurse"))
+            values = self._repositories.build(folder, source.get("kustomize", {}), recurse=recurse)
+        for value in values:
             if self._objects.is_namespaced(value):
                 value["metadata"].setdefault("namespace", default)
             namespace, own_name, group, kind = identity(value)
@@ -240,18 +253,24 @@ class StandIn:
         is_server_side = "ServerSideApply=true" in application["spec"].get("syncPolicy", {}).get(
             "syncOptions", ()
         )
-        matches = _is_applied if is_server_side else _contains
+        matches = _is_applied if is_server_side else self._is_applied_client_side
         resources = [
-            _resource(target, "Synced" if matches(self._objects.get(target), target) else "OutOfSync")
+            _resource(target, "")
+            if _is_skipped(target)
+            else _resource(target, "Synced" if matches(self._objects.get(target), target) else "OutOfSync")
             for target in targets
         ]
         resources += [
             _resource(live, "OutOfSync") | {"requiresPruning": True}
             for live in self._extras(application, targets)
         ]
-        is_synced = all(resource["status"] == "Synced" for resource in resources)
+        is_synced = all(resource["status"] != "OutOfSync" for resource in resources)
         sync = {"status": "Synced" if is_synced else "OutOfSync", "revision": commit}
         return {"resources": resources, "sync": sync, "conditions": None, "controllerNamespace": "argocd"}
+
+    def _is_applied_client_side(self, live: Any, target: Any) -> bool:
+        last = self._last_applied.get(annotations_of(target)[TRACKING], target)
+        return _contains(live, target) and last == target
 
     def _is_denied(self, application: Any) -> bool:
         project = self._objects.get(reference(*PROJECT, "argocd", application["spec"]["project"]))
@@ -312,9 +331,15 @@ class StandIn:
             if not _has_option(live, "Prune=false"):
                 self._objects.delete(live)
         for target, live in zip(targets, lives, strict=True):
+            if _is_skipped(target):
+                continue
             if "ServerSideApply=true" in options:
                 answer = self._objects.apply(target, _MANAGER)
             else:
+                tracking_id = annotations_of(target)[TRACKING]
+                if live and (dropped := _merge_patch(self._last_applied.get(tracking_id, target), target)):
+                    self._objects.patch(target, dropped, _MANAGER)
+                self._last_applied[tracking_id] = target
                 answer = (
                     self._objects.patch(target, target, _MANAGER)
                     if live
@@ -331,6 +356,10 @@ class StandIn:
                     self._objects.delete(live)
             rest = [finalizer for finalizer in finalizers if finalizer != FINALIZER]
             self._objects.patch(application, {"metadata": {"finalizers": rest}}, _MANAGER)
+
+
+def _is_skipped(target: Any) -> bool:
+    return bool(annotations_of(target).get("argocd.argoproj.io/hook") == "Skip")
 
 
 def _tracker(live: Any) -> str:
@@ -388,9 +417,11 @@ def _merge_patch(before: Any, after: Any) -> Any:
 
 
 def _render(template: Any, parameters: Any) -> Any:
-    """Fill in a template. It knows `.name`, `index .list N`, and the filters `replace` and `trimPrefix`."""
+    """Fill in a template. It knows `.name`, `index .list N`, `replace`, `trimPrefix`, and `eq` on a name."""
 
     def evaluate(action: re.Match[str]) -> str:
+        if condition := re.fullmatch(r" eq \(print \(\.([\w.]+)\)\) (.*) ", action[1]):
+            return json.dumps(parameters[condition[1]] in condition[2].replace('\\"', "").split(" "))
         first, *filters = (part.replace('\\"', "").split(" ") for part in action[1].strip().split(" | "))
         value = (
             parameters[first[1][1:]][int(first[2])]
