@@ -67,6 +67,9 @@ COMMANDS = (
     ),
     CommandEntry("schemas", "schemas:schemas", "Write JSON Schemas for your editor.", SETUP_PANEL),
     CommandEntry("export", "export:export", "Write plain manifests, to stop using this tool.", SETUP_PANEL),
+    CommandEntry(
+        "give-back", "give_back:give_back", "Return the workloads to their old owners.", SETUP_PANEL
+    ),
     CommandEntry("probe", "probe:probe", "Test a running server, or compare two.", PREVIEW_PANEL),
     CommandEntry(
         "validate", "diff_and_validate:validate", "Check specs and policies for errors.", PREVIEW_PANEL

@@ -13,5 +13,6 @@ Nothing here writes a file.
 - Warnings: `left_out` finds the workloads that remain, and `source_warnings` the values that would not reach
   the cluster as expected.
 
+`retirement` records a hand-over in Git.
 `export` is the way out again. `repository_diff` lets `diff` find model servers in the same way.
 """

@@ -52,7 +52,6 @@ _FUNCTIONS: dict[str, Callable[..., Json]] = {
     "has": lambda member, values: member in values,
     "list": lambda *values: [*values],
     "index": _index,
-    "print": lambda *texts: "".join(texts),
     "base": posixpath.basename,
     "lower": str.lower,
     "normalize": normalize_name,

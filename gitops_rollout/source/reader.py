@@ -54,6 +54,7 @@ from gitops_rollout.source.parsed_source import (
 )
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
+from gitops_rollout.source.retired_owners import warn_of_retired_owners
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,6 +214,7 @@ class SourceReader:
             *warn_of_missed_images(builds, kustomizations, load_content),
             *warn_of_unreached_objects(builds, releases.located, items, load_content),
             *(warning for item in items for warning in item.warnings),
+            *warn_of_retired_owners(repository, commit, grouped.accepted_objects),
         }
         source = Source(
             commit=commit,

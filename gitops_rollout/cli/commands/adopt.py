@@ -4,7 +4,7 @@ It is meant for onboarding. It previews the next pass, dry-runs the resulting ou
 prints one row per workload, so a team can see that nothing would restart before it lets the service apply
 anything. It also names the old owners, the objects of Flux and Argo CD that applied them so far. With
 `--take` it hands the objects over from those and, under `apply: true`, publishes the output and makes
-identical objects ours.
+identical objects ours. It ends with a commit in the user's checkout that retires the old owners in Git.
 """
 
 import shlex
@@ -24,6 +24,7 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
+from gitops_rollout.cli.retiring import retire_owners
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.cluster.apply.adoption import (
@@ -37,6 +38,7 @@ from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.sync_tools.hand_over import EditableCluster, HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
+from gitops_rollout.cluster.sync_tools.lacking_fields import find_lacking_fields
 from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
@@ -64,7 +66,7 @@ _COLUMNS = ("WORKLOAD", "CLUSTER", "REVISION", "STRATEGY", "CONTROLLER", "REPLIC
 
 
 @with_pipeline
-def adopt(
+def adopt(  # noqa: PLR0915
     where: SelectedPipeline,
     take: Annotated[
         bool, typer.Option("--take", help="Stop the old owners, and take over the objects without a restart")
@@ -87,7 +89,8 @@ def adopt(
 
     Run it before you hand existing workloads over to gitops-rollout. Without --take, it is a server-side dry
     run that changes nothing. It names the Flux or Argo CD objects that own them, and says whether those are
-    safe to remove. The pipeline's settings must name a cluster.
+    safe to remove. The pipeline's settings must name a cluster. In a checkout of the source, --take also
+    commits the change that retires the old owners, which you then push.
 
     Examples:
       gitops-rollout adopt
@@ -122,8 +125,12 @@ def adopt(
             editor, runner.pipeline.output, _published_objects(output), accepted, reviewer, sync_editor
         )
         survey = hand_over.survey()
-        _check_options(hand_over, survey, take=take)
         variables = LiveVariables(sync_editor or editor, survey, runner.pipeline.output)
+        manifests = {name: variables.substitute(value) for name, value in _read_published(output).items()}
+        if lacking := find_lacking_fields(survey.owners, manifests, survey.lives, cluster):
+            hand_over = replace(hand_over, lacking=lacking)
+            survey = hand_over.survey()
+        _check_options(hand_over, survey, take=take)
         adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
         takes_fields = takes_fields and not is_held
@@ -137,6 +144,7 @@ def adopt(
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
             survey = hand_over.run(survey)
+        retirement = retire_owners(runner, report.source_commit, survey, commits=take)
         rows = [
             _table_row(workload, by_folder.get(workload_folder(workload.key)), runner)
             for workload in report.workloads
@@ -154,6 +162,7 @@ def adopt(
                 "owners": [*owners],
                 "errors": problems_json(problems),
                 "warnings": problems_json(report.warnings),
+                "retirement": retirement.to_json(),
             }
         )
     else:
@@ -164,6 +173,7 @@ def adopt(
         console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
         _show_owners(survey, where)
         console.out.print(_conclude(would_change=would_change, is_held=is_held))
+        retirement.show(where.cli_options)
     is_incomplete = take and (
         survey.is_blocked or any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
     )
@@ -263,8 +273,12 @@ def _open_sync_editor(runner: PipelineRunner) -> "AbstractContextManager[Kuberne
 
 
 def _published_objects(output: Output) -> dict[ObjectName, str]:
+    return {name: text(value.get("apiVersion")) for name, value in _read_published(output).items()}
+
+
+def _read_published(output: Output) -> dict[ObjectName, Object]:
     return {
-        manifest.name: text(manifest.value.get("apiVersion"))
+        manifest.name: manifest.value
         for folder in manifest_folders(output)
         for manifest in read_manifests(output, folder)
         if manifest.value

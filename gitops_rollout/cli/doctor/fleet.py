@@ -21,6 +21,7 @@ from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.retired_owners import RetirementRecord, read_record
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +34,7 @@ class Fleet:
     """The folders below the root that hold those objects, such as `serving/chat/capacity`."""
     source: Source | None = None
     """None if the source could not be read."""
+    retirement: RetirementRecord | None = None
 
     def routed_workloads(self) -> Iterator[tuple[WorkloadKey, Policy, Gateway]]:
         """Yield the workloads whose policy configures a gateway route."""
@@ -87,4 +89,5 @@ def read_fleet(runner: PipelineRunner) -> Fleet:
         f"{name}/{SERVICES}" for name in namespaces if output.has_file(name, SERVICES, "kustomization.yaml")
     }
     source = runner.reader.read(report.source_commit) if report.source_commit else None
-    return Fleet(report, tuple(objects), tuple(sorted(folders)), source)
+    retirement = read_record(runner.reader.parser.repository, report.source_commit) if source else None
+    return Fleet(report, tuple(objects), tuple(sorted(folders)), source, retirement)

@@ -21,6 +21,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     SyncTools,
     conditions_of,
 )
+from gitops_rollout.onboarding.retirement.retiring import list_unretired
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
@@ -64,6 +65,13 @@ def check_sync_tools(
     for owner in filter(_is_in_the_way, owners):
         message = f"{sanitize_cluster_text(describe_owner(owner))} Run: gitops-rollout adopt"
         yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
+    for owner in list_unretired(owners, pipeline, fleet.retirement) if fleet.retirement else ():
+        if owner.parent is not None:
+            message = (
+                f"in a rebuilt cluster, {sanitize_cluster_text(str(owner.parent))} would start it again. In "
+                "a checkout of the source, run: gitops-rollout adopt --take"
+            )
+            yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
 
 
 def check_sync_requests(

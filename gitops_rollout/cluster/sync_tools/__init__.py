@@ -2,9 +2,9 @@
 
 Start at `syncers`, which reads their objects. `owners` finds those that hold objects of the output without
 syncing it, `edits` builds the patches that end this, and `messages` describes both. Those three are pure.
-`holds` adds the reasons not to take from an owner, and `hand_over` sends the patches, for `adopt --take`.
-`sync_requests` asks the tools to sync a new commit at once. `sync_cluster` reads them in another
-cluster.
+`holds` and `lacking_fields` add the reasons not to take from an owner, and `hand_over` sends the patches, for
+`adopt --take`. `giving_back` reverses them. `sync_requests` asks the tools to sync a new commit at once.
+`sync_cluster` reads them in another cluster.
 
 `sync_state` gives the planner the sync's status. `helm_storage` lists a HelmRelease's objects from Helm's
 Secret, and `live_variables` substitutes Flux's variables for `adopt`.

@@ -5,7 +5,7 @@ derived from the cluster, so an interrupted hand-over continues when it is run a
 """
 
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -16,6 +16,7 @@ from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
 from gitops_rollout.cluster.sync_tools.helm_storage import read_release_objects
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
+from gitops_rollout.cluster.sync_tools.lacking_fields import hold_for_lacking_fields
 from gitops_rollout.cluster.sync_tools.owners import MANAGER, OldOwner, OwnerState, find_old_owners
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
@@ -79,6 +80,8 @@ class HandOver:
     reviewer: OwnerReviewer | None = None
     sync_cluster: EditableCluster | None = None
     """The cluster of Flux or Argo CD, if that is not `cluster`."""
+    lacking: Mapping[ObjectName, Sequence[str]] = field(default_factory=dict)
+    """For each object, the fields that its owner has set and that the output lacks."""
 
     def survey(self, destinations: frozenset[str] = frozenset()) -> Survey:
         """Read the objects and their owners, and change nothing."""
@@ -99,6 +102,8 @@ class HandOver:
         )
         if self.reviewer is not None:
             owners = self.reviewer.add_holds(self.sync_cluster or self.cluster, tools, owners)
+            accepted = self.reviewer.accepted_holds
+            owners = tuple(hold_for_lacking_fields(owner, self.lacking, accepted) for owner in owners)
         others = {
             owner.name: tuple(self._read_others(owner.syncer.live))
             for owner in owners

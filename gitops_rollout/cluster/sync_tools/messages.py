@@ -111,12 +111,7 @@ def _describe_removal(owner: OldOwner, kubectl: str) -> str:
     if parent is None:
         step = f"Run: {kubectl} delete {name.kind.lower()}.{name.group} {name.name} -n {name.namespace}"
     elif owner.is_rendered:
-        step = (
-            f"Keep its file, which the pipeline renders. It can stay stopped, but in a rebuilt "
-            f"cluster {parent} would start it again."
-        )
-        if parent.kind != APPLICATION_SET:
-            step += " If that is stopped too, remove it. Otherwise, exclude the file from its sync."
+        step = "Keep its file, which the pipeline renders."
     elif parent.kind == APPLICATION_SET:
         step = f"Take it out of the generator of {parent}, or delete that if it has no other Application."
     else:

@@ -107,6 +107,18 @@ class Environment:
     def is_synced(self):
         return self.applied()["status"] == "True"
 
+    def delete_output_syncers(self):
+        """Delete the shipped objects and their children, and orphan what those have applied."""
+        for value in self.shipped():
+            self.objects.delete(value)
+        kind = flux.KUSTOMIZATION if self.tool.name == "flux" else argocd.APPLICATION
+
+        def delete_children():
+            children = [value for value in self.objects.list(*kind) if "rollouts/" in str(value["spec"])]
+            return not [self.objects.delete(value) for value in children]
+
+        self.until(delete_children)
+
     def grant_access(self):
         """Create the Secrets with which the tool reads both repositories."""
         credentials = {"username": self.git.username, "password": self.git.password}

@@ -244,6 +244,25 @@ def test_the_marks_of_a_deleted_owner_are_removed_while_the_output_syncs(environ
     assert before.items() <= environment.uids().items()
 
 
+def test_field_that_only_the_old_owner_sets_holds_the_hand_over(environment):
+    service = "{apiVersion: v1, kind: Service, metadata: {name: chat, namespace: serving%s}, spec: {%s}}"
+    ports = "selector: {app: chat}, ports: [{port: 80}]"
+    richer = service % (", annotations: {auth: required}", f"{ports}, publishNotReadyAddresses: true")
+    run_under(environment, environment.syncing("old", "specs"), **{"service.yaml": richer})
+    assert owners(environment)["old"]["holds"] == []
+    with environment.tool.paused:  # the owner has yet to see this commit
+        environment.pipeline.commit({"service.yaml": service % ("", ports)})
+
+        refused = environment.pipeline("adopt", "--take")
+
+        named = re.findall(r"(\S+) in Service/chat", refused.out)
+        assert (refused.code, named) == (3, ["metadata.annotations.auth", "spec.publishNotReadyAddresses"])
+    assert (
+        "no effect" not in environment.pipeline("adopt", *re.findall(r"(--accept) (\S+)", refused.out)[0]).err
+    )
+    take(environment, *re.findall(r"(--accept) (\S+)", refused.out)[0])
+
+
 def test_nothing_is_stopped_while_the_output_differs_or_a_spec_is_refused(environment):
     run_under(environment, environment.syncing("old", "specs"))
     environment.pipeline.commit({"notes.yaml": config(value="not synced yet")})

@@ -1,0 +1,233 @@
+"""The `give-back` command: return the workloads to the Flux or Argo CD objects that `adopt --take` stopped.
+
+Each run does the next of three steps, which it derives from Git and the cluster: it lets go of the output's
+sync objects, it restores the owners in Git, and it resumes them once the cluster has that commit.
+"""
+
+import shlex
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import cached_property
+from typing import Annotated
+
+import typer
+
+from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cli.commands.adopt import _open_editor, _open_sync_editor, _published_objects
+from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import with_pipeline
+from gitops_rollout.cli.source_commit import open_source_copy, read_pushed, require_record
+from gitops_rollout.cluster.apply.port import Applier
+from gitops_rollout.cluster.sync_tools.giving_back import is_up_to_date, list_releases, resume
+from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
+from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
+from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET
+from gitops_rollout.errors import Refused
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.retirement.restoring import Restorer
+from gitops_rollout.onboarding.retirement.return_cost import Cost, Return, assess_return
+from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.output.listing import read_output
+from gitops_rollout.output.manifests import read_manifests
+from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.passthrough.sync_review import key_of_workload
+from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.report.pass_report import Report
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+
+_SERVICE = ObjectName("apps", "Deployment", "gitops-rollout", "gitops-rollout")
+_ROUNDS = 15
+_ROUND_SECONDS = 1.0
+
+
+@with_pipeline
+def give_back(
+    where: SelectedPipeline,
+    restart: Annotated[
+        bool, typer.Option("--restart", help="Go on although pods restart, or start a second time")
+    ] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what it would cost")] = False,
+) -> None:
+    """Return the workloads to the Flux or Argo CD objects that deployed them before.
+
+    It first says whether that restarts pods. Run it in a checkout of the source, and again after each step
+    that it prints. It commits, but never pushes. To leave without any restart, use `export` instead.
+
+    Examples:
+      gitops-rollout give-back --dry-run
+      gitops-rollout give-back --restart
+
+    Exit codes: 0 done up to the printed step, 1 error, 2 bad settings, 3 refused, or --restart is needed.
+    """
+    with (
+        open_pipeline(where.settings, where.pipeline) as runner,
+        closing(runner.connect_applier()) as cluster,
+        _open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
+        _open_sync_editor(runner) as sync_editor,
+    ):
+        report = runner.preview(datetime.now(UTC))
+        if not report.source_commit or report.source_error:
+            raise Refused("the source cannot be read, so the old owners cannot be checked against it")
+        source = runner.reader.read(report.source_commit)
+        branch = f"refs/heads/{runner.pipeline.output.branch}"
+        output = read_output(
+            runner.output, runner.output.refs(branch).get(branch), runner.pipeline.output.root
+        )
+        reviewer = OwnerReviewer(runner.pipeline, source)
+        hand_over = HandOver(
+            editor, runner.pipeline.output, _published_objects(output), frozenset(), reviewer, sync_editor
+        )
+        folders = ("/".join(folder) for folder in output.workload_trees)
+        generated = {manifest.name for folder in folders for manifest in read_manifests(output, folder)}
+        command = f"gitops-rollout give-back{' --restart' if restart else ''}{where.cli_options}"
+        leaving = _Leaving(runner, cluster, hand_over, report, source, generated, command)
+        if leaving.has_objects_to_return:
+            costs = leaving.show_costs()
+            if Cost.REFUSED in costs or not (restart or dry_run or costs <= {Cost.NONE}):
+                hint = "see above" if Cost.REFUSED in costs else "to accept that, add --restart"
+                console.show_message("refused", f"nothing was changed; {hint}")
+                raise typer.Exit(ExitCode.REFUSED)
+        for line in () if dry_run else leaving.take_next_step():
+            console.out.print(line, markup=False, soft_wrap=True)
+
+
+@dataclass(frozen=True)
+class _Leaving:
+    runner: PipelineRunner
+    cluster: Applier
+    hand_over: HandOver
+    report: Report
+    source: Source
+    generated: set[ObjectName]
+    """The objects in the workloads' folders of the output."""
+    command: str
+
+    @cached_property
+    def _survey(self) -> Survey:
+        return self.hand_over.survey()
+
+    @cached_property
+    def _restorer(self) -> Restorer:
+        copy = open_source_copy(self.runner, self.source.commit)
+        stopped = [self._survey.tools.objects[owner.name] for owner in _list_stopped(self._survey)]
+        return Restorer(
+            Builder(copy.files, self.runner.pipeline), self.runner.pipeline, copy.read_record(), stopped
+        )
+
+    @cached_property
+    def _returned(self) -> set[ObjectName]:
+        """The objects that the source has under the same name."""
+        source = self.source
+        keys = (*source.passthrough, *map(key_of_workload, source.specs.values()))
+        return set(map(_name_of, keys))
+
+    @cached_property
+    def _users(self) -> list[ObjectName]:
+        """The objects that still apply the output."""
+        output = self.runner.pipeline.output
+        users = [
+            name
+            for name, syncer in self._survey.tools.syncers.items()
+            if syncer.reads_output(output.root, output.branch, ())
+        ]
+        users.sort(key=lambda name: name.kind != APPLICATION_SET)
+        return [_SERVICE, *users] if self.cluster.live("apps/v1", _SERVICE) else users
+
+    @property
+    def has_objects_to_return(self) -> bool:
+        releases = list_releases(self._survey, self._returned)
+        return bool(self._users or self._restorer.restore_owners() or next(releases, None))
+
+    def show_costs(self) -> set[Cost]:
+        costs = set()
+        for workload in self.report.workloads:
+            key, spec = workload.key, self.source.specs.get(workload.key)
+            if spec is None or workload.state is None:
+                found = Return(Cost.REFUSED, "the source has no valid spec for it. Correct that")
+            elif why := self._restorer.why_not_deployed(spec, self.source):
+                found = Return(Cost.REFUSED, f"{why}. Leave with: gitops-rollout export")
+            else:
+                kind = self.runner.kinds[key.kind]
+                found = assess_return(spec, kind, workload.state, self._survey.lives, self.cluster)
+            costs.add(found.cost)
+            console.out.print(f"{workload_ref(key)}: {found.message}.", markup=False, soft_wrap=True)
+        if Cost.NONE in costs and self.source.rendered_origins:
+            console.show_warning("if a chart's version has changed, a checksum in its pods may restart them")
+        return costs
+
+    def take_next_step(self) -> Iterator[str]:
+        pipeline = self.runner.pipeline
+        copy = open_source_copy(self.runner, self.source.commit)
+        push = copy.describe_push() or "Go on"
+        pushed = require_record(read_pushed(self.runner, self.source.commit))
+        if files := self._restorer.remove_bootstrap():
+            copy.commit(files, "Stop creating the sync objects of gitops-rollout")
+            yield f"Committed the removal of the object that creates the output's sync objects. {push}."
+        if files or self._users:
+            yield (
+                f"Then delete {first_few(self._users)}, as `kubectl delete -k` does with the folder of "
+                f"`init --deploy`. Afterwards, run: {self.command}"
+            )
+            return
+        files = self._restorer.restore_owners()
+        if files and copy.checkout is None:
+            raise Refused("this is no checkout of the source; run the command in one")
+        for live, edit in list(list_releases(self._survey, self._returned)):
+            self.hand_over._edit(live, edit, self._survey.tools)
+        if files:
+            copy.commit(files, "Give the workloads back to their old owners")
+            yield f"Committed the old owners as they were. {push}. Afterwards, run: {self.command}"
+        elif any(owner.pipeline == pipeline.name for owner in pushed.owners):
+            yield f"The source still has the old owners retired. {push}. Afterwards, run: {self.command}"
+        else:
+            yield from self._resume()
+
+    def _resume(self) -> Iterator[str]:
+        origins = self.source.rendered_origins
+        rendered = {_name_of(key): origin.manifest for key, origin in origins.items() if origin.objects}
+        for _ in range(_ROUNDS):
+            survey = self.hand_over.survey()
+            if not (waiting := _list_stopped(survey)):
+                break
+            for owner in waiting:
+                if is_up_to_date(owner, survey, self.source.commit, rendered):
+                    self.hand_over._edit(*resume(owner, survey, datetime.now(UTC).isoformat()), survey.tools)
+            time.sleep(_ROUND_SECONDS)
+        else:
+            yield (
+                f"{first_few([owner.name for owner in waiting])} is not yet as Git has it, or a sync window "
+                f"in Git stops it. Let it be synced, or apply its file. Afterwards, run: {self.command}"
+            )
+            return
+        yield "The old owners are active. If the cluster lacks one that you applied by hand, apply it."
+        yield from self._describe_leftovers()
+
+    def _describe_leftovers(self) -> Iterator[str]:
+        by_namespace: dict[str, list[str]] = {}
+        lives = sorted(self._survey.lives.items(), key=lambda pair: "Route" not in pair[0].kind)
+        for name, live in lives:  # routes first, so that no request is sent to pods that are stopping
+            if live and name in self.generated and name not in self._returned:
+                resource = f"{name.kind.lower()}.{name.group}".rstrip(".")
+                by_namespace.setdefault(name.namespace, []).append(f"{resource}/{name.name}")
+        settings = self.runner.pipeline.cluster or ClusterSettings()
+        options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
+        kubectl = ["kubectl", *(f"{name}={value}" for name, value in options.items() if value)]
+        if by_namespace:
+            yield "Once their workloads are ready, and not before, delete what only gitops-rollout created:"
+        for namespace, names in by_namespace.items():
+            yield "  " + shlex.join([*kubectl, "delete", "-n", namespace, *names])
+
+
+def _list_stopped(survey: Survey) -> list[OldOwner]:
+    return [owner for owner in survey.owners if owner.state is OwnerState.STOPPED]
+
+
+def _name_of(key: ObjectKey) -> ObjectName:
+    return ObjectName(key.group, key.kind, key.namespace, key.name)

@@ -1,0 +1,138 @@
+"""Plan the two commits that reverse a retirement."""
+
+import posixpath
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property, partial
+
+from gitops_rollout.api.json_values import Object, text
+from gitops_rollout.api.policy.parsing import GROUP
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, HELM_RELEASE
+from gitops_rollout.onboarding.retirement import stopping
+from gitops_rollout.onboarding.retirement.file_edits import FileEdits
+from gitops_rollout.onboarding.retirement.retiring import remove_bootstrap_objects
+from gitops_rollout.onboarding.synced.builds import Builder, Built
+from gitops_rollout.onboarding.synced.targets import Target
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.passthrough.sync_review import key_of_workload
+from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.semantics.flux_variables import has_expressions
+from gitops_rollout.source.helm.release import resolve_path
+from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
+from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.retired_owners import RECORD_FILE, RetiredOwner, RetirementRecord, read_declared
+from gitops_rollout.source.sync_overlays import list_sources, title_of
+
+
+@dataclass(frozen=True)
+class Restorer:
+    builder: Builder
+    pipeline: Pipeline
+    record: RetirementRecord
+    stopped: Sequence[Object]
+    """The old owners that are stopped in the cluster."""
+
+    def remove_bootstrap(self) -> dict[str, str]:
+        """Return the changed files after which the output's sync objects can be deleted for good."""
+        if not (files := self.record.bootstrap.get(self.pipeline.name)):
+            return {}
+        edits = FileEdits(self.builder)
+        remove_bootstrap_objects(edits, files[0], self.pipeline)
+        edits.files |= {file: "" for file in files[1:] if file in self.builder.contents}
+        self._unlist_deleted(edits)
+        remaining = {
+            name: files for name, files in self.record.bootstrap.items() if name != self.pipeline.name
+        }
+        return {**edits.files, RECORD_FILE: replace(self.record, bootstrap=remaining).render()}
+
+    def restore_owners(self) -> dict[str, str]:
+        """Return the changed files in which the owners are active, and find no policy in their folders."""
+        edits = FileEdits(self.builder)
+        remaining = tuple(owner for owner in self.record.owners if owner not in self._retired)
+        for owner in self._retired:
+            place = (owner.file, owner.declaration, owner.patch)
+            staying = {
+                other.name for other in remaining if (other.file, other.declaration, other.patch) == place
+            }
+            selects = partial(_has_title, owner.declaration)
+            if owner.declaration.startswith(f"{APPLICATION_SET}/"):
+                edits.change(owner.file, selects, partial(stopping.skip_members, names=sorted(staying)))
+            elif owner.patch and not staying:
+                for path in (("patches",), ("spec", "patches")):
+                    edits.remove_entries(owner.patch, path, partial(stopping.is_patch_for, owner.declaration))
+            elif not staying:
+                edits.change(owner.file, selects, stopping.restore)
+        for file in {built.file for built in self._applied if _is_policy(built.value)}:
+            edits.change(file, _is_policy, lambda _: {})
+        self._unlist_deleted(edits)
+        record = {RECORD_FILE: replace(self.record, owners=remaining).render()} if self._retired else {}
+        return edits.files | record
+
+    def why_not_deployed(self, spec: Spec, source: Source) -> str:
+        """Return why no old owner would deploy a workload as the source has it; empty if one would."""
+        key = key_of_workload(spec)
+        known = {title_of(owner) for owner in self._owners} | {
+            title_of(built.value) for built in self._applied if built.value.get("kind") == HELM_RELEASE
+        }
+        for origin, rendered in source.rendered_origins.items():
+            title = f"{origin.kind}/{origin.name}"
+            if key in rendered.objects and title in known:
+                copied = (entry for entry in self._retired if f"{entry.kind}/{entry.name}" == title)
+                file = next((entry.file for entry in copied if not entry.rendered), "")
+                return f"the pipeline renders a copy of {file}, which its owner would ignore" if file else ""
+        kind = source.kinds[key.kind]
+        for file, value in self._applied:
+            if key_of(value, key.namespace) == key:
+                written = kind.check(value, key.namespace).spec
+                is_equal = written and forms_equal(kind.canonical(written.text), kind.canonical(spec.text))
+                return (
+                    "" if is_equal or has_expressions(value) else f"its owner would build {file} differently"
+                )
+        return "no stopped or retired owner deploys it"
+
+    @cached_property
+    def _retired(self) -> list[RetiredOwner]:
+        return [owner for owner in self.record.owners if owner.pipeline == self.pipeline.name]
+
+    @cached_property
+    def _owners(self) -> list[Object]:
+        """A rebuilt cluster has only the declarations, but a live object also has its parents' patches."""
+        files = self.builder.files
+        live = {title_of(owner) for owner in self.stopped}
+        missing = (owner for owner in self._retired if f"{owner.kind}/{owner.name}" not in live)
+        declared = (read_declared(owner, files.base, files.commit) for owner in missing)
+        return [*self.stopped, *(owner for owner in declared if "kind" in owner)]
+
+    @cached_property
+    def _applied(self) -> list[Built]:
+        return list(self._build_folders(self._owners))
+
+    def _build_folders(self, owners: Iterable[Object]) -> Iterator[Built]:
+        for owner in owners:
+            for source in list_sources(owner):
+                if owner["kind"] != HELM_RELEASE and ("path" in source or "sourceRef" in source):
+                    folder = resolve_path("", text(source.get("path"))) or ""
+                    with suppress(NotBuilt):
+                        yield from Target(self.builder, owner, "", source, folder).objects
+
+    def _unlist_deleted(self, edits: FileEdits) -> None:
+        deleted = {file for file, content in edits.files.items() if not content}
+        for folder, parsed in self.builder.kustomizations.items():
+            file = self.builder.kustomization_file(folder)
+            if file not in deleted and (listed := deleted.intersection(parsed.resource_paths)):
+                edits.remove_entries(file, ("resources",), partial(_is_among, folder, listed))
+
+
+def _is_among(folder: str, files: set[str], entry: object) -> bool:
+    return posixpath.normpath(posixpath.join(folder, str(entry))) in files
+
+
+def _is_policy(value: Object) -> bool:
+    return key_of(value).group == GROUP
+
+
+def _has_title(title: str, value: Object) -> bool:
+    return "kind" in value and title_of(value) == title

@@ -1,0 +1,314 @@
+"""Plan the commit that retires the stopped owners in Git, and lets Git create the output's sync objects."""
+
+import posixpath
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+
+from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cluster.observe.fields.managers import managers_of
+from gitops_rollout.cluster.sync_tools.edits import _MANAGERS
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, unrelated_objects
+from gitops_rollout.cluster.sync_tools.syncers import (
+    API_VERSIONS,
+    APPLICATION,
+    APPLICATION_SET,
+    HELM_RELEASE,
+    KUSTOMIZATION,
+    SyncTools,
+)
+from gitops_rollout.onboarding.retirement import stopping
+from gitops_rollout.onboarding.retirement.bootstrap import Bootstrap, find_sync_file, name_bootstrap
+from gitops_rollout.onboarding.retirement.declarations import Declarations
+from gitops_rollout.onboarding.retirement.file_edits import FileEdits
+from gitops_rollout.onboarding.retirement.stopping import NotRetired
+from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.onboarding.synced.builds import Builder, Built, _is_included
+from gitops_rollout.output.object_names import ObjectName, name_of
+from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS
+from gitops_rollout.source.application_sets import NotGenerated, generate_applications
+from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
+from gitops_rollout.source.retired_owners import (
+    RECORD_FILE,
+    SKIP_RECONCILE,
+    RetiredOwner,
+    RetirementRecord,
+    compute_digest,
+    read_declared,
+)
+from gitops_rollout.source.sync_overlays import title_of
+
+
+@dataclass(slots=True)
+class Retirement:
+    files: dict[str, str] = field(default_factory=dict)
+    """The new content of each file; empty for one to delete."""
+    retired: list[ObjectName] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+def list_unretired(
+    owners: Sequence[OldOwner], pipeline: Pipeline, record: RetirementRecord
+) -> list[OldOwner]:
+    """Return the stopped owners that neither the record, a stopped parent nor their manifest keeps away."""
+    stopped = {owner.name: owner for owner in owners if owner.state is OwnerState.STOPPED}
+    recorded = {
+        (entry.kind, entry.namespace, entry.name)
+        for entry in record.owners
+        if entry.pipeline == pipeline.name
+    }
+    return [
+        owner
+        for name, owner in stopped.items()
+        if (name.kind, name.namespace, name.name) not in recorded
+        and (owner.parent not in stopped or owner.parent == name)
+        and not (owner.syncer and _is_stopped_in_git(owner.syncer.live))
+    ]
+
+
+def _is_stopped_in_git(live: Object) -> bool:
+    is_declared = not {*_MANAGERS.values()}.isdisjoint(managers_of(live, ("spec", "suspend")))
+    is_suspended = is_declared and at(live, "spec", "suspend") is True
+    return is_suspended or at(live, "metadata", "annotations", SKIP_RECONCILE) == "true"
+
+
+class Retirer:
+    def __init__(
+        self, files: SourceFiles, pipeline: Pipeline, tools: SyncTools, record: RetirementRecord
+    ) -> None:
+        self._files = files
+        self._pipeline = pipeline
+        self._tools = tools
+        self._record = record
+        self._result = Retirement()
+
+    def plan(self, owners: Sequence[OldOwner]) -> Retirement:
+        before = self._record
+        output = self._pipeline.output
+        for owner in list_unretired(owners, self._pipeline, before):
+            parent = self._tools.syncers.get(owner.parent) if owner.parent else None
+            if parent and parent.reads_output(output.root, output.branch, ()):
+                continue  # the output has it stopped
+            try:
+                self._retire(owner)
+            except NotRetired as error:
+                self._result.warnings.append(
+                    f"a rebuilt cluster would start {owner.name} again, beside the output. It cannot be "
+                    f"retired for you, because {error}. {_describe_by_hand(owner)}"
+                )
+        stopped = [owner for owner in owners if owner.state is OwnerState.STOPPED]
+        if self._result.retired:
+            self._add_bootstrap(stopped)
+        if self._record != before:
+            self._result.files = {**self._edits.files, RECORD_FILE: self._record.render()}
+        return self._result
+
+    @cached_property
+    def _builder(self) -> Builder:
+        return Builder(self._files, self._pipeline)
+
+    @cached_property
+    def _edits(self) -> FileEdits:
+        return FileEdits(self._builder)
+
+    @cached_property
+    def _declarations(self) -> Declarations:
+        return Declarations(self._builder, self._pipeline, self._tools)
+
+    @cached_property
+    def _read_by_pipeline(self) -> frozenset[str]:
+        return self._builder.list_read(self._pipeline.source.paths)
+
+    def _retire(self, owner: OldOwner) -> None:
+        if (declared := self._declarations.find(owner.name)) is None:
+            return
+        others = unrelated_objects(owner)
+        if applications := [name for name in others if name.kind in (*APPLICATION_KINDS, *API_VERSIONS)]:
+            raise NotRetired(f"it also deploys {first_few(applications)}")
+        patch = ""
+        if self._declarations.is_shared(declared.file):
+            patch = self._add_patch(owner, declared)
+        elif declared.value["kind"] == APPLICATION_SET:
+            self._skip_member(declared, owner.name.name)
+        else:
+            self._change(declared, stopping.stop(declared.value, owner.parent.kind if owner.parent else ""))
+        name = owner.name
+        is_rendered = owner.is_rendered and (
+            name.kind == APPLICATION or declared.file in self._read_by_pipeline
+        )
+        entry = RetiredOwner(
+            pipeline=self._pipeline.name,
+            kind=name.kind,
+            namespace=name.namespace,
+            name=name.name,
+            file=declared.file,
+            declaration=title_of(declared.value),
+            rendered=is_rendered,
+            patch=patch,
+        )
+        written = read_declared(entry, self._files.with_files(self._edits.files).tree, self._files.commit)
+        entry = replace(entry, digest=compute_digest(written, is_rendered=is_rendered))
+        self._record = replace(self._record, owners=(*self._record.owners, entry))
+        self._result.retired.append(name)
+        if others:
+            self._result.warnings.append(
+                f"only {name} created {first_few(others)}. Create that too when you rebuild the cluster"
+            )
+
+    def _change(self, declared: Built, wanted: Object) -> None:
+        name = name_of(declared.value, "")
+        if not self._edits.change(
+            declared.file,
+            lambda value: name_of(value, "") == name,
+            lambda _: wanted,
+            has_remark=name.kind != APPLICATION_SET,
+        ):
+            raise NotRetired(f"it is not a document of its own in {declared.file}")
+
+    def _skip_member(self, declared: Built, member: str) -> None:
+        place = (declared.file, title_of(declared.value))
+        names = [entry.name for entry in self._record.owners if (entry.file, entry.declaration) == place]
+        original = declared.value
+        annotations = mapping(at(original, "spec", "template", "metadata", "annotations"))
+        if SKIP_RECONCILE in annotations and not names:
+            raise NotRetired(f"its ApplicationSet sets {SKIP_RECONCILE} already")
+        names = sorted({*names, member})
+        is_go = at(original, "spec", "goTemplate") is True
+        wanted = stopping.skip_members(original if is_go else stopping.with_go_templates(original), names)
+        try:
+            expected = [_with_skip(value, names) for value in self._generate(original)]
+        except NotGenerated as error:
+            if not is_go:
+                raise NotRetired(f"its ApplicationSet lacks `goTemplate: true`, and {error}") from None
+        else:
+            with suppress(NotGenerated):
+                expected = [] if expected == self._generate(wanted) else expected
+            if expected:
+                raise NotRetired("an annotation in the template would not reach just this Application")
+        self._change(declared, wanted)
+
+    def _generate(self, application_set: Object) -> list[Object]:
+        files = self._files
+        return generate_applications(application_set, files.base, files.commit, self._pipeline.source.url)
+
+    def _add_patch(self, owner: OldOwner, declared: Built) -> str:
+        """Retire it for this cluster alone, in the parent's kustomization or else in the parent itself."""
+        parent = owner.parent
+        declarations = self._declarations
+        if parent is not None and parent.kind != APPLICATION_SET:
+            patch = stopping.build_patch(declared.value, parent.kind)
+            for target in declarations.list_targets(parent):
+                is_own = declared.file in target.inputs and not declarations.is_shared(target.folder)
+                file = self._builder.kustomization_file(target.folder)
+                if is_own and self._edits.add_entry(file, bool, ("patches",), patch):
+                    return file
+            above = declarations.find(parent) if parent.kind == KUSTOMIZATION else None
+            if above and not _is_generated(above.file) and not declarations.is_shared(above.file):
+                name = name_of(above.value, "")
+                path = ("spec", "patches")
+                if self._edits.add_entry(above.file, lambda value: name_of(value, "") == name, path, patch):
+                    return above.file
+        raise NotRetired(f"other clusters may apply {declared.file} too")
+
+    def _add_bootstrap(self, stopped: Sequence[OldOwner]) -> None:
+        pipeline = self._pipeline
+        sync_file = "" if pipeline.apply else find_sync_file(self._builder, pipeline)
+        earlier = self._record.bootstrap.get(pipeline.name, [])
+        namespaces = {name_of(value, "").name: value for value in self._list_namespaces(stopped, earlier)}
+        place = next(self._list_places(self._result.retired[0]), None) if sync_file else None
+        if place is None or (not earlier and self._declarations.is_applied(sync_file)):
+            if place is None and not earlier:
+                self._result.warnings.append(
+                    "nothing in Git starts the output in a rebuilt cluster. There, "
+                    + ("install the service" if pipeline.apply else "apply the output's sync objects")
+                )
+            if namespaces:
+                self._result.warnings.append(
+                    f"only a retired owner created the namespace {first_few(sorted(namespaces))}. Commit "
+                    "its manifest to the source"
+                )
+            return
+        model, file, kustomization = place
+        bootstrap = Bootstrap(pipeline, self._tools, sync_file, model, [*namespaces.values()])
+        if earlier:
+            file = earlier[0]
+            remove_bootstrap_objects(self._edits, file, pipeline)
+        elif kustomization:
+            self._edits.add_entry(kustomization, bool, ("resources",), posixpath.basename(file))
+        self._edits.append(file, bootstrap.render_sync_objects())
+        self._edits.files |= bootstrap.render_folder()
+        files = {**self._record.bootstrap, pipeline.name: [file, *bootstrap.render_folder()]}
+        self._record = replace(self._record, bootstrap=files)
+
+    def _list_places(self, name: ObjectName) -> Iterator[tuple[Object, str, str]]:
+        """Yield a model, a file and any kustomization that must list it, beginning at the cluster's root."""
+        declarations = self._declarations
+        lineage = [name, *declarations.list_ancestors(name)]
+        filename = f"{name_bootstrap(self._pipeline)}.yaml"
+        for ancestor in reversed(lineage[1:]):
+            for target in declarations.list_targets(ancestor):
+                is_listed = target.folder in self._builder.kustomizations
+                is_read = self._read_by_pipeline & {target.folder, *target.entries}
+                is_local = not self._tools.syncers[ancestor].destination
+                is_included = _is_included(filename, mapping(target.source.get("directory")))
+                if is_local and is_included and not is_read and not declarations.is_shared(target.folder):
+                    listing = self._builder.kustomization_file(target.folder) if is_listed else ""
+                    yield target.syncer, posixpath.join(target.folder, filename), listing
+        # Whoever applies the root by hand applies its whole file.
+        root = self._tools.objects.get(lineage[-1], {})
+        with suppress(NotRetired):
+            declared = declarations.find(lineage[-1])
+            is_usable = declared and declared.file not in self._read_by_pipeline
+            if declared and is_usable and not declarations.is_shared(declared.file):
+                if root["kind"] in (APPLICATION, APPLICATION_SET):
+                    yield {"kind": APPLICATION, "metadata": root["metadata"]}, declared.file, ""
+                elif declarations.list_targets(lineage[-1]) and not _is_generated(declared.file):
+                    yield root, declared.file, ""
+
+    def _list_namespaces(self, stopped: Sequence[OldOwner], earlier: list[str]) -> Iterator[Object]:
+        """Yield the Namespaces that the owners created and that the output lacks, the fullest last."""
+        local = [owner for owner in stopped if owner.syncer and not owner.syncer.destination]
+        for owner in local:
+            spec = mapping(at(self._tools.objects[owner.name], "spec"))
+            names = [name.name for name in owner.others if name.kind == "Namespace"]
+            if owner.name.kind == HELM_RELEASE and at(spec, "install", "createNamespace"):
+                names += filter(None, [text(spec.get("targetNamespace"))])
+            for name in names:
+                yield {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+        yield from (built.value for file in earlier[1:] for built in self._builder.read_file(file))
+        for owner in local:
+            with suppress(NotBuilt):
+                targets = self._declarations.list_targets(owner.name)
+                values = (built.value for target in targets for built in target.objects)
+                yield from (
+                    value
+                    for value in values
+                    if value.get("kind") == "Namespace" and name_of(value, "") in owner.others
+                )
+
+
+def remove_bootstrap_objects(edits: FileEdits, file: str, pipeline: Pipeline) -> None:
+    edits.change(file, lambda value: name_of(value, "").name == name_bootstrap(pipeline), lambda _: {})
+
+
+def _with_skip(application: Object, names: Sequence[str]) -> Object:
+    is_skipped = "true" if name_of(application, "").name in names else "false"
+    metadata = mapping(application["metadata"])
+    annotations = {**mapping(metadata.get("annotations")), SKIP_RECONCILE: is_skipped}
+    return {**application, "metadata": {**metadata, "annotations": annotations}}
+
+
+def _is_generated(file: str) -> bool:
+    """`flux bootstrap` overwrites this file."""
+    return posixpath.basename(file) == "gotk-sync.yaml"
+
+
+def _describe_by_hand(owner: OldOwner) -> str:
+    if owner.name.kind == APPLICATION:
+        return f"In Git, give it the annotation {SKIP_RECONCILE}: 'true' for this cluster"
+    if unrelated_objects(owner) and owner.name.kind == KUSTOMIZATION:
+        return "Take the objects of the output out of its folder"
+    return "In Git, give it `suspend: true` for this cluster"

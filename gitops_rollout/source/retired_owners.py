@@ -1,0 +1,147 @@
+"""The record of the old owners that a hand-over has retired in Git, and the warnings about edits to them.
+
+Their files are often outside `source.paths`, so the record is at the root of the repository. Its name has no
+extension, so that no sync tool takes it for a manifest.
+"""
+
+import hashlib
+import json
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field, fields
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.load import Limits, load
+from gitops_rollout.documents.load_errors import Unreadable
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.ports import Trees
+from gitops_rollout.source.application_sets import NotGenerated, generate_applications
+from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.sync_overlays import title_of
+
+RECORD_FILE = ".retired-owners"
+SKIP_RECONCILE = "argocd.argoproj.io/skip-reconcile"
+_HEADER = "# Written by `gitops-rollout adopt --take`. `gitops-rollout give-back` reverses these changes.\n"
+_WITHOUT_EFFECT = ("suspend", "interval", "retryInterval", "timeout", "info", "revisionHistoryLimit")
+_NOT_RENDERED = (
+    *("project", "destination.server", "destination.name", "ignoreDifferences", "syncPolicy.syncOptions"),
+    *("serviceAccountName", "kubeConfig", "dependsOn", "driftDetection"),
+)
+"""The fields of a HelmRelease or Application that only steer how its objects are applied."""
+
+
+@dataclass(frozen=True, slots=True)
+class RetiredOwner:
+    pipeline: str
+    kind: str
+    namespace: str
+    name: str
+    file: str
+    declaration: str
+    """The document in that file, as KIND/NAME. It may be an ApplicationSet."""
+    rendered: bool
+    """Whether the pipeline renders that document, so that most edits take effect."""
+    patch: str = ""
+    """The file whose patch retires it. Without one, the document itself was changed."""
+    digest: str = ""
+    """Of the fields whose edits no longer take effect."""
+
+
+@dataclass(frozen=True, slots=True)
+class RetirementRecord:
+    owners: tuple[RetiredOwner, ...] = ()
+    bootstrap: Mapping[str, list[str]] = field(default_factory=dict)
+    """By pipeline, the new files that create the output's sync objects. The first is a sync object."""
+
+    def render(self) -> str:
+        """Return the content of the file; empty if it is not needed."""
+        content: Object = {
+            "owners": [asdict(owner) for owner in self.owners],
+            "bootstrap": {name: [*files] for name, files in self.bootstrap.items()},
+        }
+        return _HEADER + emit(content, sort=False) if self.owners or self.bootstrap else ""
+
+
+def read_record(tree: Trees, commit: str) -> RetirementRecord | None:
+    """Return None if the file is damaged."""
+    if (raw := tree.read(commit, RECORD_FILE)) is None:
+        return RetirementRecord()
+    content = load_single_or_none(raw, Limits())
+    if not isinstance(at(content, "owners"), list):
+        return None
+    names = [part.name for part in fields(RetiredOwner) if part.name != "rendered"]
+    owners = (
+        RetiredOwner(rendered=at(entry, "rendered") is True, **{name: _text(entry, name) for name in names})
+        for entry in sequence(at(content, "owners"))
+    )
+    bootstrap = mapping(at(content, "bootstrap"))
+    return RetirementRecord(
+        tuple(owners), {name: [*map(text, sequence(files))] for name, files in bootstrap.items()}
+    )
+
+
+def _text(entry: Json, name: str) -> str:
+    return str(at(entry, name) or "")
+
+
+def read_declared(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
+    """Return an owner as its file declares or generates it; empty if it is no longer there."""
+    documents: list[Object] = []
+    with suppress(Unreadable):
+        documents = [mapping(found.value) for found in load(tree.read(commit, owner.file) or b"", Limits())]
+    named = [value for value in documents if value.get("kind") and title_of(value) == owner.declaration]
+    named.sort(key=lambda value: at(value, "metadata", "namespace") != owner.namespace)
+    if not named or named[0]["kind"] != "ApplicationSet":
+        return named[0] if named else {}
+    try:
+        members = generate_applications(named[0], tree, commit, "")
+    except NotGenerated:
+        return mapping(at(named[0], "spec", "template"))
+    return next((member for member in members if at(member, "metadata", "name") == owner.name), {})
+
+
+def compute_digest(declared: Object, *, is_rendered: bool) -> str:
+    spec = mapping(declared.get("spec"))
+    names = _NOT_RENDERED if is_rendered else spec.keys() - _WITHOUT_EFFECT
+    watched = {name: value for name in names if (value := at(spec, *name.split("."))) is not None}
+    return hashlib.sha256(json.dumps(watched, sort_keys=True).encode()).hexdigest()[:12]
+
+
+def warn_of_retired_owners(tree: Trees, commit: str, passed_on: Collection[ObjectKey]) -> Iterator[Problem]:
+    if (record := read_record(tree, commit)) is None:
+        message = "it cannot be read, so edits to retired sync objects go unnoticed. Restore it from Git"
+        yield Problem(file=RECORD_FILE, code="NO_EFFECT", message=message)
+        return
+    for owner in record.owners:
+        title = f"{owner.kind} {owner.name}"
+        declared = read_declared(owner, tree, commit)
+        digest = compute_digest(declared, is_rendered=owner.rendered)
+        is_passed_on = any(
+            (key.kind, key.namespace, key.name) == (owner.kind, owner.namespace, owner.name)
+            for key in passed_on
+        )
+        if not declared:
+            continue
+        if not owner.patch and not _is_stopped(declared):
+            message = (
+                f"{title} is no longer retired, so a rebuilt cluster would start a second copy of its "
+                "workloads. Undo that edit, or run: gitops-rollout give-back"
+            )
+        elif is_passed_on:
+            message = f"{title} is retired, so it deploys nothing. Restore its ChartRelease, or delete it"
+        elif digest != owner.digest:
+            place = "" if owner.rendered else "the files that the pipeline reads, or "
+            message = (
+                f"{title} is retired, so this edit reaches no cluster. Make it in {place}the output's sync "
+                f"objects. Then undo it here, or set its digest in {RECORD_FILE} to '{digest}'"
+            )
+        else:
+            continue
+        yield Problem(file=owner.file, code="OVERRIDE_IGNORED", message=message)
+
+
+def _is_stopped(declared: Object) -> bool:
+    is_skipped = at(declared, "metadata", "annotations", SKIP_RECONCILE) not in (None, "false")
+    return is_skipped or at(declared, "spec", "suspend") is True

@@ -1,0 +1,1 @@
+"""Tests of the commit that retires an old owner."""

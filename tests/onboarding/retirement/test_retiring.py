@@ -1,0 +1,287 @@
+"""The commit that retires an old owner reaches only its own cluster, and can be reversed."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import yaml
+
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, _find_parent
+from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools
+from gitops_rollout.git.local_trees import DiskTree
+from gitops_rollout.onboarding.deploy.sync import SyncTool, build_sync_setup
+from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.onboarding.retirement.restoring import Restorer
+from gitops_rollout.onboarding.retirement.retiring import Retirer
+from gitops_rollout.onboarding.survey import SourceFiles
+from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.targets import Target
+from gitops_rollout.output.object_names import ObjectName, name_of
+from gitops_rollout.source.application_sets import generate_applications
+from gitops_rollout.source.retired_owners import SKIP_RECONCILE, read_record
+from gitops_rollout.source.sync_overlays import list_sources
+
+pytestmark = pytest.mark.slow
+URL = "https://git.example.com/team/specs"
+PIPELINE = Pipeline(
+    "default", SourceSettings(URL, paths=("specs",)), OutputSettings(URL, branch="rollouts", root="rollouts")
+)
+SERVER = "{apiVersion: v1, kind: ConfigMap, metadata: {name: chat, namespace: serving}}\n"
+
+
+def make(kind, name, **spec):
+    namespace = "argocd" if kind.startswith("App") else "flux-system"
+    metadata = {"name": name, "namespace": namespace}
+    return {"apiVersion": API_VERSIONS[kind], "kind": kind, "metadata": metadata, "spec": spec}
+
+
+def flux(name, path, **spec):
+    return make(
+        "Kustomization", name, path=path, sourceRef={"kind": "GitRepository", "name": "specs"}, **spec
+    )
+
+
+def argo(name, path):
+    source = {"repoURL": URL, "path": path, "targetRevision": "main"}
+    return make("Application", name, source=source, destination={"name": "in-cluster"}, project="default")
+
+
+def applying(syncer, *children):
+    """Return a sync object as the cluster has it."""
+    names = [name_of(child, "") for child in children]
+    entries = [{"id": f"{name.namespace}_{name.name}_{name.group}_{name.kind}", "v": "v1"} for name in names]
+    resources = [{"version": "v1", **{key: getattr(name, key) for key in name.__slots__}} for name in names]
+    return syncer | {"status": {"inventory": {"entries": entries}, "resources": resources}}
+
+
+def listing(*resources):
+    return {"resources": list(resources)}
+
+
+@dataclass
+class Repository:
+    root: Path
+
+    def write(self, files):
+        for path, content in files.items():
+            (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+            if content:
+                text = content if isinstance(content, str) else yaml.safe_dump(content, sort_keys=False)
+                (self.root / path).write_bytes(text.encode())
+            else:
+                (self.root / path).unlink()
+
+    def install(self, tool):
+        setup = build_sync_setup(tool, PIPELINE, ClusterFacts(), is_alone=True)
+        self.write({"install/sync.yaml": yaml.safe_dump_all(setup.objects), "specs/chat.yaml": SERVER})
+
+    @property
+    def files(self):
+        return SourceFiles(DiskTree(self.root), "")
+
+    def snapshot(self):
+        return {path: path.read_bytes() for path in self.root.rglob("*") if path.is_file()}
+
+    def retire(self, owner, *live, **fields):
+        tools = SyncTools({name_of(value, ""): value for value in (owner, *live)})
+        name = name_of(owner, "")
+        stopped = OldOwner(
+            name,
+            OwnerState.STOPPED,
+            (),
+            syncer=tools.syncers[name],
+            parent=_find_parent(name, tools),
+            **fields,
+        )
+        plan = Retirer(self.files, PIPELINE, tools, read_record(self.files.base, "")).plan([stopped])
+        self.write(plan.files)
+        return plan
+
+    def restore(self):
+        for step in (Restorer.remove_bootstrap, Restorer.restore_owners):
+            record = read_record(self.files.base, "")
+            self.write(step(Restorer(Builder(self.files, PIPELINE), PIPELINE, record, ())))
+
+    def build(self, syncer):
+        (source,) = list_sources(syncer)
+        folder = source["path"].removeprefix("./")
+        objects = Target(Builder(self.files, PIPELINE), syncer, "", source, folder).objects
+        return {built.value["metadata"]["name"]: built.value for built in objects}
+
+    def read(self, path):
+        return yaml.safe_load((self.root / path).read_text())
+
+    def list_warnings(self):
+        return [warning.message for warning in self.files.read(PIPELINE).warnings]
+
+
+@pytest.fixture
+def repository(tmp_path):
+    return Repository(tmp_path)
+
+
+def is_retired(value):
+    annotations = value["metadata"].get("annotations", {})
+    if value["kind"] == "Application":
+        return annotations == {"argocd.argoproj.io/hook": "Skip", SKIP_RECONCILE: "true"}
+    return annotations == {"kustomize.toolkit.fluxcd.io/ssa": "Ignore"} and value["spec"]["suspend"]
+
+
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+@pytest.mark.parametrize("is_listed", [False, True])
+@pytest.mark.parametrize(("tool", "syncing"), [(SyncTool.FLUX, flux), (SyncTool.ARGOCD, argo)])
+def test_owner_is_replaced_in_its_root_and_comes_back_byte_for_byte(
+    repository, tool, syncing, is_listed, newline
+):
+    root, chat, web = syncing("root", "cluster"), syncing("chat", "specs"), syncing("web", "web")
+    text = "# Two teams.\n" + yaml.safe_dump_all([web, chat]).replace("spec:\n", "spec:  # theirs\n")
+    repository.install(tool)
+    repository.write({"cluster/apps.yaml": text.replace("\n", newline), "web/page.yaml": SERVER})
+    repository.write({"cluster/kustomization.yaml": listing("apps.yaml")} if is_listed else {})
+    before = repository.snapshot()
+
+    assert repository.retire(chat, applying(root, chat, web)).warnings == []
+
+    applied = repository.build(root)
+    assert (is_retired(applied["chat"]), applied["web"], "rollouts-bootstrap" in applied) == (True, web, True)
+    assert (repository.list_warnings(), repository.retire(chat, applying(root, chat, web)).files) == ([], {})
+    repository.restore()
+    assert repository.snapshot() == before
+
+
+@pytest.mark.parametrize("has_overlays", [True, False])
+def test_release_in_a_base_stays_active_in_the_other_cluster(repository, has_overlays):
+    release = make("HelmRelease", "chat", values={"tag": 1})
+    repository.install(SyncTool.FLUX)
+    repository.write(
+        {"apps/base/release.yaml": release, "apps/base/kustomization.yaml": listing("release.yaml")}
+    )
+    for cluster in ("eu", "us"):
+        folder = f"apps/{cluster}" if has_overlays else "apps/base"
+        repository.write({f"clusters/{cluster}/apps.yaml": flux("apps", folder)})
+        repository.write(
+            {f"clusters/{cluster}/flux-system/gotk-sync.yaml": flux("root", f"clusters/{cluster}")}
+        )
+        repository.write({f"{folder}/kustomization.yaml": listing("../base")} if has_overlays else {})
+    before = repository.snapshot()
+    apps = repository.read("clusters/eu/apps.yaml")
+
+    plan = repository.retire(release, applying(apps, release), applying(flux("root", "clusters/eu"), apps))
+
+    eu, us = (
+        repository.build(repository.read(f"clusters/{name}/apps.yaml"))["chat"] for name in ("eu", "us")
+    )
+    assert (is_retired(eu), us, plan.warnings) == (True, release, [])
+    assert "clusters/eu/rollouts-bootstrap.yaml" in plan.files
+    repository.restore()
+    assert repository.snapshot() == before
+
+
+def make_set(generator, name, path, **spec):
+    template = {"metadata": {"name": name}, "spec": argo("", path)["spec"]}
+    return make("ApplicationSet", "models", generators=[generator], template=template, **spec)
+
+
+FOLDERS = {"git": {"repoURL": URL, "revision": "main", "directories": [{"path": "models/*"}]}}
+ELEMENTS = {"list": {"elements": [{"model": name} for name in ("chat", "embed", "rank")]}}
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        make_set(FOLDERS, "ai-{{path.basename}}", "{{path}}"),
+        make_set(FOLDERS, "ai-{{path[1]}}", "{{ path }}"),
+        make_set(ELEMENTS, "ai-{{model}}", "models/{{model}}"),
+        make_set(FOLDERS, '{{ .path.path | replace "models/" "ai-" }}', "{{.path.path}}", goTemplate=True),
+    ],
+)
+def test_only_the_retired_members_of_a_set_are_skipped(repository, written):
+    def generate():
+        generated = generate_applications(repository.read("sets.yaml"), repository.files.base, "", URL)
+        return {value["metadata"]["name"]: value for value in generated}
+
+    repository.install(SyncTool.ARGOCD)
+    repository.write({f"models/{name}/server.yaml": SERVER for name in ("chat", "embed", "rank")})
+    repository.write({"sets.yaml": written})
+    before = generate()
+
+    for name in ("ai-chat", "ai-rank"):
+        reference = {"ownerReferences": [{"kind": "ApplicationSet", "name": "models"}]}
+        member = before[name] | {"metadata": before[name]["metadata"] | reference}
+        assert repository.retire(member, written).warnings == []
+    changed, bootstrap = yaml.safe_load_all((repository.root / "sets.yaml").read_text())
+    generated = generate_applications(changed, repository.files.base, "", URL)
+
+    assert [value["metadata"]["annotations"][SKIP_RECONCILE] for value in generated] == [
+        "true",
+        "false",
+        "true",
+    ]
+    assert [value["spec"] for value in generated] == [value["spec"] for value in before.values()]
+    assert (bootstrap["spec"]["source"]["path"], repository.list_warnings()) == ("install", [])
+    repository.restore()
+    assert generate() == before
+
+
+@pytest.mark.parametrize(
+    ("edit", "warning"),
+    [
+        (("path: specs", "path: specs\n  images: [{name: engine, newTag: v2}]"), "reaches no cluster"),
+        (("  suspend: true\n", ""), "no longer retired"),
+        (("path: specs", "path: specs\n  interval: 1h"), None),
+    ],
+)
+def test_edit_of_a_retired_owner_gets_a_warning(repository, edit, warning):
+    chat = flux("chat", "specs")
+    repository.write({"cluster/chat.yaml": chat, "specs/chat.yaml": SERVER})
+    repository.retire(chat, applying(flux("root", "cluster"), chat))
+
+    repository.write(
+        {"cluster/chat.yaml": (repository.root / "cluster/chat.yaml").read_text().replace(*edit)}
+    )
+
+    assert [warning in message for message in repository.list_warnings()] == ([True] if warning else [])
+
+
+def test_namespace_that_only_the_owner_created_is_bootstrapped_past_the_repositorys_filter(repository):
+    chat, root = flux("chat", "apps"), flux("root", "cluster")
+    namespace = {
+        "apiVersion": "v1",
+        "kind": "Namespace",
+        "metadata": {"name": "serving", "labels": {"a": "b"}},
+    }
+    filtered = make("GitRepository", "specs", url=URL, ignore="/*\n!/cluster\n!/apps")
+    repository.install(SyncTool.FLUX)
+    repository.write({"cluster/chat.yaml": chat, "apps/namespace.yaml": namespace})
+
+    repository.retire(chat, applying(root, chat), filtered, others=(name_of(namespace, ""),))
+
+    source, bootstrap = yaml.safe_load_all((repository.root / "cluster/rollouts-bootstrap.yaml").read_text())
+    assert (source["spec"], bootstrap["spec"]["sourceRef"]["name"]) == ({"url": URL}, "rollouts-bootstrap")
+    assert repository.read(f"{bootstrap['spec']['path']}/namespaces.yaml") == namespace
+
+
+@pytest.mark.parametrize(
+    ("files", "root", "others", "reason"),
+    [
+        ({"cluster/Chart.yaml": {"name": "apps"}}, argo("root", "cluster"), (), "from a template"),
+        ({}, argo("root", "cluster"), (ObjectName("apps", "Deployment", "web", "shop"),), "also deploys"),
+        (
+            {"roots/a.yaml": argo("a", "cluster"), "roots/b.yaml": argo("b", "cluster")},
+            argo("a", "cluster"),
+            (),
+            "other clusters",
+        ),
+    ],
+)
+def test_owner_that_cannot_be_retired_safely_is_left_alone_with_a_warning(
+    repository, files, root, others, reason
+):
+    chat = argo("chat", "specs")
+    folder = "cluster/templates" if "cluster/Chart.yaml" in files else "cluster"
+    repository.write({f"{folder}/chat.yaml": chat, "specs/chat.yaml": SERVER, **files})
+
+    plan = repository.retire(chat, applying(root, chat), others=others)
+
+    assert (plan.files, [reason in warning for warning in plan.warnings]) == ({}, [True])
