@@ -44,7 +44,7 @@ ALWAYS_USED = {
     "ReleaseGroupModel": "name",
     "FreezeModel": "from reason",
     "ReleaseSpec": "chart valuesFiles values fileValues releaseName kubeVersion apiVersions from repository",
-    "ReleaseOrigin": "kind name file",
+    "ReleaseOrigin": "kind name file ignoreFields",
     "FileValue": "name path",
 }
 """Used whenever the mapping that holds them is."""
