@@ -7,6 +7,7 @@ from os.path import expanduser
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
@@ -495,9 +496,13 @@ class _Planner:
         if files is None or not all(map(files.has_files, pipeline.source.paths)):
             return fields
         source, servers = self._name_servers(files, pipeline)
-        live = {key_of(value): value for value in (*self.syncers, *cluster.objects)}
-        sync_folders = SyncFolders(files.tree, files.commit, pipeline.source.url, list(live.values()))
-        review = review_repository(sync_folders, pipeline, source)
+        review = review_repository(self._read_sync_folders(files, pipeline, cluster), pipeline, source)
+        if review.transfers and self._may_publish_secrets(pipeline, source):
+            self.notes.assumed.append(
+                "Plain Secrets are published (`secrets: true`), or nothing would sync them. Their values are "
+                "already in this repository."
+            )
+            return self._add_policies({**fields, "secrets": True}, cluster, is_alone=is_alone)
         self.managed |= {*source.specs, *source.refused}
         self.model_routes |= source.passthrough.router_objects.routes.keys()
         where = (
@@ -563,6 +568,18 @@ class _Planner:
         )
         self._explain_hand_over(replace(review, source=proposed), cluster)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
+
+    def _read_sync_folders(
+        self, files: SourceFiles, pipeline: Pipeline, cluster: ClusterFacts
+    ) -> SyncFolders:
+        live = {key_of(value): value for value in (*self.syncers, *cluster.objects)}
+        return SyncFolders(files.tree, files.commit, pipeline.source.url, list(live.values()))
+
+    def _may_publish_secrets(self, pipeline: Pipeline, source: Source) -> bool:
+        """Return whether Secrets are withheld from an output that has the same readers as their source."""
+        is_new = self.request.writes_files and not (self.request.extends or pipeline.secrets)
+        is_withheld = any(warning.code == "SECRET_NOT_PUBLISHED" for warning in source.warnings)
+        return is_new and is_withheld and same_repository(pipeline.source.url, pipeline.output.url)
 
     def _fit(self, source: Source, cluster: ClusterFacts, option: canary.Canary) -> canary.Canary:
         request = self.request

@@ -105,3 +105,11 @@ def test_only_one_release_of_a_chart_has_its_crds(user):
         "Skip",
         "Skip",
     ]
+
+
+@pytest.mark.parametrize("is_same_repository", [True, False])
+def test_old_owner_s_plain_secret_is_published_only_to_the_same_readers(user, is_same_repository):
+    secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: hub, namespace: serving}\nstringData: {a: b}\n"
+    user.has({"sync.yaml": flux("chat", "chat"), "chat/chat.yaml": CHAT, "chat/hub.yaml": secret})
+    user.init(*(() if is_same_repository else (str(user.origin), str(user.folder / "other.git"))), "--commit")
+    assert user.pipelines[0].get("secrets", False) is is_same_repository

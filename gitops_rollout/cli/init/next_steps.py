@@ -83,10 +83,15 @@ class NextSteps:
                 accept = self.proposal._accept_option(text(at(pipeline, "name")) or DEFAULT_PIPELINE)
                 options = self._selection(pipeline) + accept
                 yield f"gitops-rollout adopt --take{options}  # for running workloads"
+        if (
+            self.checkout
+            and not self.checkout.is_source
+            and any(at(found, "cluster") for found in self._pipelines)
+        ):
+            yield f"{_git_command(self.checkout)} push origin HEAD  # if that has retired an old owner"
 
     def _git_lines(self, checkout: Checkout) -> Iterator[str]:
-        is_inside = Path.cwd().resolve().is_relative_to(checkout.root.resolve())
-        git = "git" if is_inside else f"git -C {shlex.quote(str(checkout.root))}"
+        git = _git_command(checkout)
         paths = [text(path) for found in self._pipelines for path in sequence(at(found, "source", "paths"))]
         installed = checkout.paths_of([self.deployment.folder] if self.deployment else [])
         own = {*self.proposal.files, *self.proposal._edits, *checkout.paths_of([self.config, *self.schemas])}
@@ -96,7 +101,7 @@ class NextSteps:
             if not (new := [*self.proposal.files, *self.proposal._edits, *installed]):
                 return
             new += [SCHEMA_FOLDER] if self.list_schemas_to_commit() else []
-            start = Path.cwd() if is_inside else checkout.root
+            start = Path.cwd() if _is_inside(checkout) else checkout.root
             names = [os.path.relpath(checkout.root / name, start) for name in new]
             yield f"{git} add -- {shlex.join(names)}"
             yield f'{git} commit -m "{COMMIT_MESSAGE}"'
@@ -117,6 +122,14 @@ class NextSteps:
             or self.proposal.files.keys() - {workload.file for workload in workloads}
             or any(POLICY_FOLDER in name.split("/") for name in self.proposal.files)
         )
+
+
+def _is_inside(checkout: Checkout) -> bool:
+    return Path.cwd().resolve().is_relative_to(checkout.root.resolve())
+
+
+def _git_command(checkout: Checkout) -> str:
+    return "git" if _is_inside(checkout) else f"git -C {shlex.quote(str(checkout.root))}"
 
 
 def _printable(names: str) -> str:
