@@ -45,9 +45,9 @@ from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.remote_charts import find_remote_servers
 from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
-from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.onboarding.synced.dependants import _remove_reference
-from gitops_rollout.onboarding.synced.deployed import Deployed
+from gitops_rollout.onboarding.synced.deployed import Deployed, _list_further_sources
+from gitops_rollout.onboarding.synced.targets import SyncGraph
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, find_destination, list_carried
 from gitops_rollout.revision.describe import list_images
@@ -112,8 +112,6 @@ class _Planner:
     """Whether the settings stay one pipeline that reads `specs`, so that scripts need no further step."""
     repositories: list[ChartRepository] = field(default_factory=list)
     """The chart repositories that the new releases need."""
-    syncers: Sequence[Object] = ()
-    """The sync objects as their parents apply them."""
     home: Object = field(default_factory=dict)
     """The cluster that the service will run in."""
     followed: frozenset[str] = frozenset()
@@ -121,7 +119,7 @@ class _Planner:
     manual_syncs: dict[str, list[SyncHold]] = field(default_factory=dict)
     resolved: dict[str, list[SyncHold]] = field(default_factory=dict)
     edits: dict[str, str] = field(default_factory=dict)
-    builder: Builder | None = None
+    graph: SyncGraph | None = None
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -319,8 +317,7 @@ class _Planner:
             deployed.finish([path for found in plan.environments for path in found.paths])
         )
         self.repositories = deployed.takeover.releases.repositories
-        self.syncers = deployed.list_syncers()
-        self.builder = deployed.graph.builder
+        self.graph = deployed.graph
         self._explain_taken(units, plan, releases.evidence)
         self._explain_left_out(survey, units, plan, deployed)
         if not any(environment.evidence for environment in plan.environments):
@@ -377,9 +374,9 @@ class _Planner:
         """Remove the reference that a hold is for, and return its file; empty if that is left to the user."""
         request = self.request
         may_edit = request.has_checkout and request.writes_files and request.proposes_policies
-        if self.builder is None or not may_edit or hold.field not in ("dependsOn", "healthChecks"):
+        if self.graph is None or not may_edit or hold.field not in ("dependsOn", "healthChecks"):
             return ""
-        return _remove_reference(self.builder, hold, self.edits)
+        return _remove_reference(self.graph.builder, hold, self.edits)
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for owner in review.deployers:
@@ -497,12 +494,8 @@ class _Planner:
             return fields
         source, servers = self._name_servers(files, pipeline)
         review = review_repository(self._read_sync_folders(files, pipeline, cluster), pipeline, source)
-        if review.transfers and self._may_publish_secrets(pipeline, source):
-            self.notes.assumed.append(
-                "Plain Secrets are published (`secrets: true`), or nothing would sync them. Their values are "
-                "already in this repository."
-            )
-            return self._add_policies({**fields, "secrets": True}, cluster, is_alone=is_alone)
+        if (completed := self._add_remaining(fields, review)) != fields:
+            return self._add_policies(completed, cluster, is_alone=is_alone)
         self.managed |= {*source.specs, *source.refused}
         self.model_routes |= source.passthrough.router_objects.routes.keys()
         where = (
@@ -572,14 +565,34 @@ class _Planner:
     def _read_sync_folders(
         self, files: SourceFiles, pipeline: Pipeline, cluster: ClusterFacts
     ) -> SyncFolders:
-        live = {key_of(value): value for value in (*self.syncers, *cluster.objects)}
+        declared = self.graph.list_syncers() if self.graph else ()
+        live = {key_of(value): value for value in (*declared, *cluster.objects)}
         return SyncFolders(files.tree, files.commit, pipeline.source.url, list(live.values()))
 
-    def _may_publish_secrets(self, pipeline: Pipeline, source: Source) -> bool:
-        """Return whether Secrets are withheld from an output that has the same readers as their source."""
-        is_new = self.request.writes_files and not (self.request.extends or pipeline.secrets)
-        is_withheld = any(warning.code == "SECRET_NOT_PUBLISHED" for warning in source.warnings)
-        return is_new and is_withheld and same_repository(pipeline.source.url, pipeline.output.url)
+    def _add_remaining(self, fields: Object, review: SyncReview) -> Object:
+        """Return the settings with the old owners' further objects, which nothing else would sync."""
+        pipeline = review.pipeline
+        if (
+            self.graph is None
+            or not review.transfers
+            or not self.request.writes_files
+            or self.request.extends
+        ):
+            return fields
+        for target in _list_further_sources(self.graph, review):
+            if any(not key_of(built.value).namespace for built in target.objects):
+                fields = {"defaultNamespace": target.namespace, **fields}
+            self.evidence.append(Evidence(pipeline.name, target.folder, f"{target.title} deploys it too"))
+            fields = with_at(
+                fields, ("source", "paths"), [*sequence(at(fields, "source", "paths")), target.folder]
+            )
+        is_withheld = any(warning.code == "SECRET_NOT_PUBLISHED" for warning in review.source.warnings)
+        if is_withheld and same_repository(pipeline.source.url, pipeline.output.url):
+            self.notes.assumed.append(
+                "Plain Secrets are published (`secrets: true`). Their values are already in this repository."
+            )
+            return {**fields, "secrets": True}
+        return fields
 
     def _fit(self, source: Source, cluster: ClusterFacts, option: canary.Canary) -> canary.Canary:
         request = self.request

@@ -113,3 +113,19 @@ def test_old_owner_s_plain_secret_is_published_only_to_the_same_readers(user, is
     user.has({"sync.yaml": flux("chat", "chat"), "chat/chat.yaml": CHAT, "chat/hub.yaml": secret})
     user.init(*(() if is_same_repository else (str(user.origin), str(user.folder / "other.git"))), "--commit")
     assert user.pipelines[0].get("secrets", False) is is_same_repository
+
+
+def test_further_source_of_a_rendered_application_is_published_too(user):
+    sources = [{"path": "llm"}, {"path": "extra", "directory": {"recurse": True}}]
+    user.has(
+        {
+            "llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
+            "llm/templates/chat.yaml": CHAT,
+            "extra/notes.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: notes}\n",
+            "sync.yaml": argo("chat", "", source=None, sources=sources, destination={"namespace": "serving"}),
+        }
+    )
+    for options in (("--commit",), ("--spare-gpus", "1")):
+        assert not holds(user.init(*options))
+        (pipeline,) = user.pipelines
+        assert (pipeline["source"]["paths"][1:], pipeline["defaultNamespace"]) == (["extra"], "serving")

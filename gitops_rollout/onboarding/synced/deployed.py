@@ -1,6 +1,7 @@
 """Narrow a survey to the deployed folders. Folders are guessed only where no sync object can tell."""
 
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.text.wording import first_few
@@ -14,9 +15,13 @@ from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.onboarding.synced.charts import _find_local_releases, chart_serves_model
 from gitops_rollout.onboarding.synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, assume_target
+from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.passthrough.sync_review import SyncReview
 from gitops_rollout.source.file_discovery import is_within, parent_folder
+from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.model_servers import mentions_engine
 from gitops_rollout.source.sync_folders import SyncFolders
+from gitops_rollout.source.sync_overlays import find_overlays, title_of
 
 _NOT_SHOWN = "is deployed as it is written, though no sync object shows that."
 
@@ -266,3 +271,25 @@ class Deployed:
         return next(
             (pipeline.default_namespace for pipeline in self._pipelines if home in pipeline.source.paths), ""
         )
+
+
+def _list_further_sources(graph: SyncGraph, review: SyncReview) -> Iterator[Target]:
+    """Yield the folders that a rendered Application deploys beside its chart, if they need no overlay."""
+    owners = (transfer.owner for transfer in review.transfers)
+    titles = {title_of(owner) for owner in owners if review.source.find_rendered_origin(key_of(owner))}
+    read = graph.builder.list_read(review.pipeline.source.paths)
+    for target in graph.targets:
+        if target.title not in titles or target.is_chart or not target.folder or target.inputs & read:
+            continue
+        has_twin = any(other.title == target.title and other.file != target.file for other in graph.targets)
+        is_plain = (
+            target.inputs == graph.builder.list_read([target.folder]) and "kustomize" not in target.source
+        )
+        if (
+            target.inputs
+            and is_plain
+            and not has_twin
+            and not find_overlays(target.syncer, review.source.overlays)
+        ):
+            with suppress(NotBuilt):
+                yield from [target] if target.objects else ()
