@@ -14,11 +14,11 @@ from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.printed_commands import complete_text
 from gitops_rollout.source.retired_owners import RetirementRecord, read_record
 
-_MESSAGE = """Retire the old owners of the workloads
+_MESSAGE = """Record the hand-over to gitops-rollout
 
-gitops-rollout deploys their objects now. The owners stay in Git, stopped,
-so that nothing is pruned and a rebuilt cluster does not start them again."""
-_DANGER = "a cluster that is rebuilt from Git would start the old owners again"
+A rebuilt cluster starts the output instead of the workloads' old owners.
+Those stay in Git, stopped, so that nothing is pruned."""
+_DANGER = "a cluster that is rebuilt from Git would not know of the hand-over"
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,27 +40,32 @@ class RetirementResult:
         for warning in self.plan.warnings:
             console.show_warning(warning)
         if self.is_committed:
-            console.show_message("note", f"a new commit retires {first_few(self.plan.retired)} in Git")
+            retired = f", and retires {first_few(self.plan.retired)}" if self.plan.retired else ""
+            console.show_message("note", f"a new commit records the hand-over in Git{retired}")
         if self.next_step:
             console.show_message("to do:", complete_text(self.next_step, cli_options))
 
 
 def retire_owners(runner: PipelineRunner, commit: str, survey: Survey, *, commits: bool) -> RetirementResult:
     """`commit` is the source's newest. Nothing is retired until the whole hand-over is made."""
-    states = {owner.state for owner in survey.owners}
-    if not commit or survey.is_blocked or OwnerState.ACTIVE in states or OwnerState.STOPPED not in states:
+    is_active = any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
+    if not commit or survey.is_blocked or is_active or not survey.tools.syncers:
         return RetirementResult()
     copy = open_source_copy(runner, commit)
     try:
         record = copy.read_record()
         plan = Retirer(copy.files, runner.pipeline, survey.tools, record).plan(survey.owners)
         if plan.files and not (commits and copy.checkout):
-            step = "To retire them, run this in a checkout of the source: gitops-rollout adopt --take"
+            step = "To record it, run this in a checkout of the source: gitops-rollout adopt --take"
             return RetirementResult(plan, next_step=f"{_DANGER}. {step}")
         if plan.files:
             copy.commit(plan.files, _MESSAGE)
     except Refused as error:
         return RetirementResult(next_step=f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take")
     pushed = read_record(runner.reader.parser.repository, commit) or RetirementRecord()
-    push = copy.describe_push() if plan.files or not {*record.owners} <= {*pushed.owners} else ""
+    push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
     return RetirementResult(plan, bool(plan.files), f"{push}. Until then, {_DANGER}." if push else "")
+
+
+def _is_ahead(record: RetirementRecord, pushed: RetirementRecord) -> bool:
+    return not ({*record.owners} <= {*pushed.owners} and record.bootstrap.keys() <= pushed.bootstrap.keys())

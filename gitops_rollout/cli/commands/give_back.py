@@ -94,7 +94,7 @@ def give_back(
                 hint = "see above" if Cost.REFUSED in costs else "to accept that, add --restart"
                 console.show_message("refused", f"nothing was changed; {hint}")
                 raise typer.Exit(ExitCode.REFUSED)
-        for line in () if dry_run else leaving.take_next_step():
+        for line in ["Nothing was changed."] if dry_run else leaving.take_next_step():
             console.out.print(line, markup=False, soft_wrap=True)
 
 
@@ -165,16 +165,21 @@ class _Leaving:
     def take_next_step(self) -> Iterator[str]:
         pipeline = self.runner.pipeline
         copy = open_source_copy(self.runner, self.source.commit)
-        push = copy.describe_push() or "Go on"
+        push = copy.describe_push() or "Let the cluster fetch that commit"
         pushed = require_record(read_pushed(self.runner, self.source.commit))
         if files := self._restorer.remove_bootstrap():
             copy.commit(files, "Stop creating the sync objects of gitops-rollout")
-            yield f"Committed the removal of the object that creates the output's sync objects. {push}."
-        if files or self._users:
+            yield "Committed the removal of the object that creates the output's sync objects."
+        if files or pipeline.name in pushed.bootstrap:
+            yield f"{push}, and wait until that is synced."
+        if self._users:
             yield (
-                f"Then delete {first_few(self._users)}, as `kubectl delete -k` does with the folder of "
-                f"`init --deploy`. Afterwards, run: {self.command}"
+                f"Delete {first_few(self._users)}, which deletes no workload. After `init --deploy FOLDER`, use "
+                "`kubectl delete -k FOLDER`, and with Flux also `kubectl delete kustomizations -A -l "
+                "gitops-rollout.io/part`."
             )
+        if files or self._users or pipeline.name in pushed.bootstrap:
+            yield f"Afterwards, run: {self.command}"
             return
         files = self._restorer.restore_owners()
         if files and copy.checkout is None:

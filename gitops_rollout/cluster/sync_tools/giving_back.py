@@ -23,6 +23,7 @@ from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION
 from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, remove_prune_protection
 from gitops_rollout.output.object_names import ObjectName, change_number_of
+from gitops_rollout.output.render.services_folder import MOVED
 from gitops_rollout.source.retired_owners import SKIP_RECONCILE
 
 _RENDERED = ("source", "sources", "values", "valuesFrom")
@@ -46,7 +47,8 @@ def _undo_rewrite(live: Object) -> Object:
     if wanted is not live:
         selector = {"selector": at(wanted, "spec", "selector")} if live["kind"] == "Service" else {}
         wanted = {**wanted, "spec": {**mapping(live["spec"]), **selector}}
-    if change_number_of(live) is not None and live["kind"] not in NEVER_PRUNED_KINDS:
+    is_ours = change_number_of(live) is not None or at(live, "metadata", "annotations", MOVED)
+    if is_ours and live["kind"] not in NEVER_PRUNED_KINDS:
         wanted = remove_prune_protection(wanted)
     return _find_patch(live, wanted)
 

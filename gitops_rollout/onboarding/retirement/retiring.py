@@ -11,7 +11,7 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.observe.fields.managers import managers_of
 from gitops_rollout.cluster.sync_tools.edits import _MANAGERS
-from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, unrelated_objects
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, _find_parent, unrelated_objects
 from gitops_rollout.cluster.sync_tools.syncers import (
     API_VERSIONS,
     APPLICATION,
@@ -19,6 +19,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     HELM_RELEASE,
     KUSTOMIZATION,
     SyncTools,
+    _may_read,
 )
 from gitops_rollout.onboarding.retirement import stopping
 from gitops_rollout.onboarding.retirement.bootstrap import Bootstrap, find_sync_file, name_bootstrap
@@ -87,20 +88,19 @@ class Retirer:
 
     def plan(self, owners: Sequence[OldOwner]) -> Retirement:
         before = self._record
-        output = self._pipeline.output
+        is_complete = True
         for owner in list_unretired(owners, self._pipeline, before):
-            parent = self._tools.syncers.get(owner.parent) if owner.parent else None
-            if parent and parent.reads_output(output.root, output.branch, ()):
-                continue  # the output has it stopped
             try:
                 self._retire(owner)
             except NotRetired as error:
+                is_complete = False
                 self._result.warnings.append(
                     f"a rebuilt cluster would start {owner.name} again, beside the output. It cannot be "
                     f"retired for you, because {error}. {_describe_by_hand(owner)}"
                 )
         stopped = [owner for owner in owners if owner.state is OwnerState.STOPPED]
-        if self._result.retired:
+        # Beside an owner that comes back, the output would be a second copy.
+        if is_complete and (self._result.retired or self._pipeline.name not in before.bootstrap):
             self._add_bootstrap(stopped)
         if self._record != before:
             self._result.files = {**self._edits.files, RECORD_FILE: self._record.render()}
@@ -123,6 +123,10 @@ class Retirer:
         return self._builder.list_read(self._pipeline.source.paths)
 
     def _retire(self, owner: OldOwner) -> None:
+        output = self._pipeline.output
+        parent = self._tools.syncers.get(owner.parent) if owner.parent else None
+        if parent and parent.reads_output(output.root, output.branch, ()):
+            return  # the output has it stopped
         if (declared := self._declarations.find(owner.name)) is None:
             return
         others = unrelated_objects(owner)
@@ -215,17 +219,21 @@ class Retirer:
 
     def _add_bootstrap(self, stopped: Sequence[OldOwner]) -> None:
         pipeline = self._pipeline
+        retired = self._result.retired
+        starts = retired[:1] or self._find_only_root(stopped)
+        if not starts:
+            return
         sync_file = "" if pipeline.apply else find_sync_file(self._builder, pipeline)
         earlier = self._record.bootstrap.get(pipeline.name, [])
         namespaces = {name_of(value, "").name: value for value in self._list_namespaces(stopped, earlier)}
-        place = next(self._list_places(self._result.retired[0]), None) if sync_file else None
+        place = next(self._list_places(starts[0], is_retired=bool(retired)), None) if sync_file else None
         if place is None or (not earlier and self._declarations.is_applied(sync_file)):
-            if place is None and not earlier:
+            if retired and place is None and not earlier:
                 self._result.warnings.append(
                     "nothing in Git starts the output in a rebuilt cluster. There, "
                     + ("install the service" if pipeline.apply else "apply the output's sync objects")
                 )
-            if namespaces:
+            if retired and namespaces:
                 self._result.warnings.append(
                     f"only a retired owner created the namespace {first_few(sorted(namespaces))}. Commit "
                     "its manifest to the source"
@@ -243,12 +251,28 @@ class Retirer:
         files = {**self._record.bootstrap, pipeline.name: [file, *bootstrap.render_folder()]}
         self._record = replace(self._record, bootstrap=files)
 
-    def _list_places(self, name: ObjectName) -> Iterator[tuple[Object, str, str]]:
+    def _find_only_root(self, stopped: Sequence[OldOwner]) -> list[ObjectName]:
+        """After a shared owner has let go of the workloads, no owner leads to the cluster's root."""
+        source = self._pipeline.source
+        syncers = self._tools.syncers
+        output = self._pipeline.output
+        roots = [
+            name
+            for name, syncer in syncers.items()
+            if not syncers.keys().isdisjoint(syncer.objects or ())
+            and _find_parent(name, self._tools) in (None, name)
+            and _may_read(syncer, source.url)
+            and not syncer.reads_output(output.root, output.branch, ())
+            and all(owner.name != name for owner in stopped)
+        ]
+        return roots if len(roots) == 1 and not self._pipeline.apply else []
+
+    def _list_places(self, name: ObjectName, *, is_retired: bool) -> Iterator[tuple[Object, str, str]]:
         """Yield a model, a file and any kustomization that must list it, beginning at the cluster's root."""
         declarations = self._declarations
         lineage = [name, *declarations.list_ancestors(name)]
         filename = f"{name_bootstrap(self._pipeline)}.yaml"
-        for ancestor in reversed(lineage[1:]):
+        for ancestor in reversed(lineage[1:] if is_retired else lineage):
             for target in declarations.list_targets(ancestor):
                 is_listed = target.folder in self._builder.kustomizations
                 is_read = self._read_by_pipeline & {target.folder, *target.entries}

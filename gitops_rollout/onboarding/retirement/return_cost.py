@@ -5,7 +5,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
-from gitops_rollout.api.workload import Spec
+from gitops_rollout.api.text.wording import plural
+from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import Refusal
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
@@ -41,10 +42,11 @@ def assess_return(
         if key.kind != "Deployment" or not _keeps_endpoints(f"{key.kind}/{key.name}", key.namespace, lives):
             why = f"it runs as {graph.name}, which the source's Services would not reach"
             return Return(Cost.REFUSED, f"{why}. Leave with: gitops-rollout export")
+        replicas = plural(kind.counts(spec.controls)[WHOLE], "replica")
         return Return(
             Cost.SECOND_COPY,
-            f"its owner starts it again as {key.name}, while {graph.name} keeps serving. That needs GPUs for "
-            "both, or else an outage while the model loads",
+            f"its owner starts it again as {key.name}, with {replicas}, while {graph.name} keeps serving. That "
+            "needs GPUs for both, or else an outage while the model loads",
         )
     return _assess_in_place(spec, kind, cluster)
 

@@ -79,6 +79,12 @@ def read_image(environment):
 
 def test_new_cluster_runs_the_output_and_not_the_old_owner(environment, root, handed_over):
     assert handed_over.items() <= environment.uids().items()
+    file = Path("cluster/old.yaml")
+    file.write_text(file.read_text().replace("path: specs", "path: elsewhere"))
+    git("commit", "-qam", "Edit the retired owner")
+    git("push")
+    assert "this edit reaches no cluster" in environment.pipeline("once").err
+    git("revert", "--no-edit", "HEAD")
     push_image("engine:2")
     with environment.tool.paused:
         _remove_sync_objects(environment.tool)
@@ -106,7 +112,7 @@ def test_old_owner_gets_its_workload_back_and_deploys_the_next_commit(environmen
     assert "without a restart" in environment.pipeline("give-back", "--dry-run").out
     step("Committed the removal")
     environment.until(lambda: not environment.objects.get(environment.sync_object("rollouts-bootstrap")))
-    step("Then delete")
+    step("deletes no workload")
     environment.delete_output_syncers()
     step("Committed the old owners")
     step("are active")

@@ -19,7 +19,7 @@ from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.onboarding.synced.targets import Target
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.source.application_sets import generate_applications
-from gitops_rollout.source.retired_owners import SKIP_RECONCILE, read_record
+from gitops_rollout.source.retired_owners import SKIP_RECONCILE, RetirementRecord, read_record
 from gitops_rollout.source.sync_overlays import list_sources
 
 pytestmark = pytest.mark.slow
@@ -242,6 +242,17 @@ def test_edit_of_a_retired_owner_gets_a_warning(repository, edit, warning):
     )
 
     assert [warning in message for message in repository.list_warnings()] == ([True] if warning else [])
+
+
+def test_output_is_bootstrapped_after_a_shared_owner_has_let_go(repository):
+    root, apps = flux("root", "cluster"), flux("apps", "apps")
+    repository.install(SyncTool.FLUX)
+    repository.write({"cluster/apps.yaml": apps, "apps/web.yaml": SERVER})
+    tools = SyncTools({name_of(value, ""): value for value in (applying(root, root, apps), apps)})
+
+    repository.write(Retirer(repository.files, PIPELINE, tools, RetirementRecord()).plan([]).files)
+
+    assert sorted(repository.build(root)) == ["apps", "rollouts-bootstrap"]
 
 
 def test_namespace_that_only_the_owner_created_is_bootstrapped_past_the_repositorys_filter(repository):
