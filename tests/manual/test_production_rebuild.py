@@ -25,7 +25,15 @@ from tests.servers.sync_tools.objects import reference
 from tests.source.helm.origins import document, kustomization, remote_release
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
-NEIGHBOUR = document("v1", "ConfigMap", "web", NAMESPACE, data={"page": "one"})
+WEB = {
+    "replicas": 0,
+    "selector": {"matchLabels": {"app": "web"}},
+    "template": {
+        "metadata": {"labels": {"app": "web"}},
+        "spec": {"containers": [{"name": "a", "image": "web"}]},
+    },
+}
+NEIGHBOUR = document("apps/v1", "Deployment", "web", "default", spec=WEB)
 VALUES = {"values/chat.yaml": "{host: chat.example, zone: CET}"}
 
 
@@ -62,7 +70,7 @@ LAYOUTS = {
         "flux",
         "cluster",
         {
-            "cluster/apps.yaml": chart_team.sync_object("apps", "./apps", wait=True),
+            "cluster/apps.yaml": chart_team.sync_object("apps", "./apps"),
             "apps/kustomization.yaml": kustomization("chat", "web"),
             "apps/chat/kustomization.yaml": kustomization("release.yaml"),
             "apps/web/kustomization.yaml": kustomization("page.yaml"),

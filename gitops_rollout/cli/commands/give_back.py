@@ -174,9 +174,9 @@ class _Leaving:
             yield f"{push}, and wait until that is synced."
         if self._users:
             yield (
-                f"Delete {first_few(self._users)}, which deletes no workload. After `init --deploy FOLDER`, use "
-                "`kubectl delete -k FOLDER`, and with Flux also `kubectl delete kustomizations -A -l "
-                "gitops-rollout.io/part`."
+                f"Delete {first_few(self._users)}, which deletes no workload. After `init --deploy FOLDER`, "
+                "use `kubectl delete -k FOLDER`. With Flux, follow it with `kubectl delete kustomizations "
+                "-A -l gitops-rollout.io/part`."
             )
         if files or self._users or pipeline.name in pushed.bootstrap:
             yield f"Afterwards, run: {self.command}"
@@ -225,7 +225,7 @@ class _Leaving:
         options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
         kubectl = ["kubectl", *(f"{name}={value}" for name, value in options.items() if value)]
         if by_namespace:
-            yield "Once their workloads are ready, and not before, delete what only gitops-rollout created:"
+            yield "Once their workloads are ready, and not before, delete the generated objects:"
         for namespace, names in by_namespace.items():
             yield "  " + shlex.join([*kubectl, "delete", "-n", namespace, *names])
 

@@ -35,7 +35,9 @@ def list_releases(survey: Survey, returned: Collection[ObjectName]) -> Iterator[
     for name, live in survey.lives.items():
         if live and name in returned:
             marks = [mark for mark in marks_of(live) if not any(mark.name == old.name for old in owners)]
-            yield from ((live, edit) for edit in (_undo_rewrite, partial(edits.release, marks)) if edit(live))
+            # Without such a mark, Helm's field manager is that of the resumed owner.
+            wanted = [_undo_rewrite, partial(edits.release, marks)] if marks else [_undo_rewrite]
+            yield from ((live, edit) for edit in wanted if edit(live))
     for owner in survey.owners:
         if owner.state is OwnerState.STOPPED and owner.syncer and is_shielded(owner.syncer.live):
             yield owner.syncer.live, lambda _: {"metadata": {"annotations": {FLUX_RECONCILE: None}}}

@@ -45,8 +45,8 @@ def assess_return(
         replicas = plural(kind.counts(spec.controls)[WHOLE], "replica")
         return Return(
             Cost.SECOND_COPY,
-            f"its owner starts it again as {key.name}, with {replicas}, while {graph.name} keeps serving. That "
-            "needs GPUs for both, or else an outage while the model loads",
+            f"its owner starts it again as {key.name}, with {replicas}, while {graph.name} keeps serving. "
+            "That needs GPUs for both, or else an outage while the model loads",
         )
     return _assess_in_place(spec, kind, cluster)
 

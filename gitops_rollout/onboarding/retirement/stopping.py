@@ -15,7 +15,7 @@ from gitops_rollout.semantics.flux_variables import map_strings
 from gitops_rollout.source.application_sets import merge_patch
 from gitops_rollout.source.retired_owners import RECORD_FILE, SKIP_RECONCILE
 
-REMARK = f"# Retired: gitops-rollout deploys its objects. See /{RECORD_FILE}.\n"
+REMARK = f"# Retired after a hand-over to gitops-rollout. See /{RECORD_FILE}.\n"
 _SKIPPED_BY_PARENT = {
     KUSTOMIZATION: {"kustomize.toolkit.fluxcd.io/ssa": "Ignore"},
     APPLICATION: {"argocd.argoproj.io/hook": "Skip"},
