@@ -42,6 +42,7 @@ from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.passthrough.attachments.extension import restore_policy
 from gitops_rollout.revision.workload_objects import is_published_workload
+from gitops_rollout.source.helm.origins.post_rendering import _APPLY_POLICY, _CREATE_ONLY
 
 MAX_APPLY_ATTEMPTS = 4
 _REPLICAS = ("spec", "replicas")
@@ -144,10 +145,11 @@ def dry_run_object(
     prepared = PreparedApply(
         manifest, _request_body(manifest, manifest.value, live, context), live, live or {}, context
     )
-    if live is None:
-        # `prepared` as built above has no changes, so returning it writes nothing. Here that keeps a Job that
-        # was cleaned up from running again.
-        return prepared if context.has_started(manifest) else _dry_run(cluster, prepared, subject)
+    # `prepared` as built above has no changes, so returning it writes nothing. That keeps a Job that was
+    # cleaned up from running again, and leaves a chart's CRD as it is installed, as Helm does.
+    if live is None or _is_create_only(manifest):
+        is_done = live is not None or context.has_started(manifest)
+        return prepared if is_done else _dry_run(cluster, prepared, subject)
     ownership = context.claim.ownership(manifest.name, context.item, live)
     if ownership is not Ownership.OURS and not is_controllers_address(manifest, live):
         refusal = _refuse_unowned(cluster, prepared, ownership, subject)
@@ -159,6 +161,11 @@ def dry_run_object(
     return _dry_run(
         cluster, _adapt_to_rollback(prepared, live, subject) if context.restoring else prepared, subject
     )
+
+
+def _is_create_only(manifest: PublishedManifest) -> bool:
+    policy = at(manifest.value, "metadata", "annotations", _APPLY_POLICY)
+    return (manifest.name.kind, policy) == ("CustomResourceDefinition", _CREATE_ONLY)
 
 
 def _refuse_unowned(

@@ -11,7 +11,7 @@ from gitops_rollout.cluster.sync_tools import hand_over
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.onboarding.manifests import deployment, service
-from tests.servers.sync_tools.objects import reference
+from tests.servers.sync_tools.objects import reference, schemaless_crd, with_metadata
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 
@@ -80,3 +80,16 @@ def test_count_that_was_set_by_hand_survives_the_hand_over(environment, written,
     objects.patch(chat, {"spec": {"replicas": 3}}, "kubectl", "/scale")
     environment.tool.resync()
     assert objects.get(chat)["spec"]["replicas"] == 3
+
+
+def test_installed_crd_that_is_only_ever_created_is_not_compared(environment):
+    crd = schemaless_crd(f"{environment.namespace}.example.com/v1", "Lora")
+    environment.objects.server.define(crd)
+    crd = reference("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "") | crd
+    older = with_metadata(crd, "annotations", {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"})
+    older["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = "An older release."
+    environment.commit_objects("specs/crd.yaml", older)
+
+    taken = environment.pipeline("adopt", "--take")
+
+    assert taken.code == 0, taken.out + taken.err
