@@ -529,4 +529,5 @@ def _read_environment(settings: Settings, name: str, commit: str, now: datetime)
         if report.source_error:
             raise RemoteUnavailable(report.source_error)
         has_commit = runner.source.has(commit) and runner.source.is_ancestor(commit, report.source_commit)
-        return Environment(report, has_commit, runner.reader.read(report.source_commit))
+        source = runner._read_source_after(report.output_commit, report.source_commit)
+        return Environment(report, has_commit, source)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.json_values import Json
 
 _LIMIT = 2**24
-_STEP = 32
+_STEP = 8
 """The cost of a step, in characters."""
 
 

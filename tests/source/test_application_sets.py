@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 import yaml
 
+from gitops_rollout.semantics.budget import Budget
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.go_template import render_go_template
 from tests.source.source_repo import SourceRepo
@@ -20,10 +21,10 @@ def generate(tmp_path_factory):
         commit = repo.write(dict.fromkeys(files, "model: {size: 8}"))
         repo.repository.fetch(repo.repository.refs("refs/heads/main"))
 
-        def run(generator, name, **fields):
+        def run(generator, name, budget=None, **fields):
             spec = {"generators": [yaml.safe_load(generator)], "template": {"metadata": {"name": name}}}
             value = {"metadata": {"namespace": "cd"}, "spec": spec | {"goTemplate": " ." in name} | fields}
-            return generate_applications(value, repo.repository, commit, "https://git.example/ours")
+            return generate_applications(value, repo.repository, commit, "https://git.example/ours", budget)
 
         yield run
 
@@ -82,11 +83,12 @@ def test_small_pieces_that_multiply_are_refused(generate, generator, name):
 
 
 @pytest.mark.slow
-def test_a_thousand_ordinary_applications_are_generated(generate):
+def test_several_sets_of_a_thousand_applications_fit_one_budget(generate):
     elements = [{"name": f"model-{number}", "size": "8", "team": "ai"} for number in range(1000)]
     values = {f"key{number}": "{{ .size }}" if number < 10 else "plain" for number in range(60)}
     template = {"metadata": {"name": "{{ .name }}"}, "spec": {"source": {"helm": {"valuesObject": values}}}}
-    assert len(generate(yaml.safe_dump({"list": {"elements": elements}}), " .", template=template)) == 1000
+    generator, budget = yaml.safe_dump({"list": {"elements": elements}}), Budget()
+    assert [len(generate(generator, " .", budget, template=template)) for _ in range(5)] == [1000] * 5
 
 
 def test_template_patch_is_applied(generate):
@@ -121,7 +123,7 @@ def test_unknown_input_is_refused_with_a_reason(generate, generator, name, reaso
     [
         ("{{ range $k, $v := .map }} {{- $k }}={{ $v | quote }};{{ end }}", 'a="1";b="2";'),
         ('{{ if hasKey . "x" }}1{{ else if and .map (not .x) }}2{{ else }}3{{ end }}!', "2!"),
-        ('{{ has (print "a" "b") (list "c" "ab") }} {{ has "a" (list "ab") }}', "true false"),
+        ('{{ eq (print "a" "b") "c" "ab" }} {{ eq (print "a") "ab" }}', "true false"),
         ("{{ $v := 0 -}} {{ with .map }}{{ $v = .b }}{{ end }}{{ $v }}{{/* note */}}", "2"),
         ('{{ .x | default "d" }}{{ dig "map" "a" 7 . }}{{ .map | toYaml | nindent 1 }}', "d1\n a: 1\n b: 2"),
     ],

@@ -120,7 +120,7 @@ def adopt(  # noqa: PLR0915
                 f"some changes are not published yet; first run: gitops-rollout once{where.cli_options}"
             )
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
-        reviewer = _build_reviewer(runner, report.source_commit, accept, accepted)
+        reviewer = _build_reviewer(runner, report, accept, accepted)
         hand_over = HandOver(
             editor, runner.pipeline.output, _published_objects(output), accepted, reviewer, sync_editor
         )
@@ -231,10 +231,12 @@ def _build_adopter(pipeline: Pipeline, former_pipeline: str, variables: LiveVari
 
 
 def _build_reviewer(
-    runner: PipelineRunner, commit: str, accept: str, forced: frozenset[str]
+    runner: PipelineRunner, report: Report, accept: str, forced: frozenset[str]
 ) -> OwnerReviewer | None:
-    holds = frozenset(filter(None, accept.split(",")))
-    return OwnerReviewer(runner.pipeline, runner.reader.read(commit), holds, forced) if commit else None
+    if not report.source_commit:
+        return None
+    source = runner._read_source_after(report.output_commit, report.source_commit)
+    return OwnerReviewer(runner.pipeline, source, frozenset(filter(None, accept.split(","))), forced)
 
 
 def _conclude(*, would_change: bool, is_held: bool) -> str:

@@ -29,7 +29,7 @@ def check_attached_policies(runner: PipelineRunner, report: Report) -> Iterator[
             states[workload.key] = (workload.previous_state or workload.state, workload.state)
     if not states:
         return
-    source = runner.reader.read(report.source_commit)
+    source = runner._read_source_after(report.output_commit, report.source_commit)
     written = ReferenceIndex(read_source_objects(source))
     branch = f"refs/heads/{runner.pipeline.output.branch}"
     refs = runner.output.refs(branch)

@@ -36,7 +36,7 @@ def list_releases(survey: Survey, returned: Collection[ObjectName]) -> Iterator[
         if live and name in returned:
             marks = [mark for mark in marks_of(live) if not any(mark.name == old.name for old in owners)]
             # Without such a mark, Helm's field manager is that of the resumed owner.
-            wanted = [_undo_rewrite, partial(edits.release, marks)] if marks else [_undo_rewrite]
+            wanted: list[edits.Edit] = [_undo_rewrite, *([partial(edits.release, marks)] if marks else [])]
             yield from ((live, edit) for edit in wanted if edit(live))
     for owner in survey.owners:
         if owner.state is OwnerState.STOPPED and owner.syncer and is_shielded(owner.syncer.live):

@@ -20,6 +20,7 @@ from gitops_rollout.source.helm.origins.shapes import check_spec
 from gitops_rollout.source.helm.origins.variables import hide_variables
 from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
 from gitops_rollout.source.items import SourceItem
+from gitops_rollout.source.retired_owners import read_record
 
 _MAX_NAME_LENGTH = 53
 _NOT_IN_GIT = (
@@ -54,7 +55,7 @@ def read_helm_release(
 
     target = text(written.get("targetNamespace")) or namespace
     creates_namespace = target != namespace and at(written, "install", "createNamespace")
-    if creates_namespace and not lookup.find_object("", "Namespace", "", target):
+    if creates_namespace and not _has_namespace(target, lookup):
         reason = f"in a new cluster, something else must create the Namespace {target}, such as the pipeline"
         lookup.differences.append(_Difference("spec.install.createNamespace", reason, refuses_new=False))
 
@@ -92,6 +93,15 @@ def read_helm_release(
         remote=remote,
         tool=tool,
     )
+
+
+def _has_namespace(name: str, lookup: Lookup) -> bool:
+    """Return whether the pipeline has a Namespace, or its hand-over has committed one for a new cluster."""
+    record = read_record(lookup.files.repository, lookup.files.commit)
+    files = [file for own in record.bootstrap.values() for file in own[1:]] if record else []
+    values = (value for file in filter(lookup.exists, files) for value in lookup.read_documents(file))
+    is_bootstrapped = any(at(value, "metadata", "name") == name for value in values)
+    return is_bootstrapped or lookup.find_object("", "Namespace", "", name) is not None
 
 
 def _check_fields(manifest: Object, lookup: Lookup) -> None:
