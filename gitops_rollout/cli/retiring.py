@@ -10,6 +10,7 @@ from gitops_rollout.cluster.sync_tools.hand_over import Survey
 from gitops_rollout.cluster.sync_tools.owners import OwnerState
 from gitops_rollout.errors import Refused
 from gitops_rollout.onboarding.retirement.retiring import Retirement, Retirer
+from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.printed_commands import complete_text
 from gitops_rollout.source.retired_owners import RetirementRecord, read_record
@@ -26,6 +27,13 @@ class RetirementResult:
     plan: Retirement = field(default_factory=Retirement)
     is_committed: bool = False
     next_step: str = ""
+    record: RetirementRecord = field(default_factory=RetirementRecord)
+    """The record before this run."""
+
+    def is_retired(self, name: ObjectName) -> bool:
+        recorded = ((entry.kind, entry.namespace, entry.name) for entry in self.record.owners)
+        is_new = self.is_committed and name in self.plan.retired
+        return is_new or (name.kind, name.namespace, name.name) in recorded
 
     def to_json(self) -> Object:
         return {
@@ -64,7 +72,8 @@ def retire_owners(runner: PipelineRunner, commit: str, survey: Survey, *, commit
         return RetirementResult(next_step=f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take")
     pushed = read_record(runner.reader.parser.repository, commit) or RetirementRecord()
     push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
-    return RetirementResult(plan, bool(plan.files), f"{push}. Until then, {_DANGER}." if push else "")
+    step = f"{push}. Until then, {_DANGER}." if push else ""
+    return RetirementResult(plan, bool(plan.files), step, record)
 
 
 def _is_ahead(record: RetirementRecord, pushed: RetirementRecord) -> bool:

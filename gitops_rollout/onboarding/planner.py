@@ -359,9 +359,7 @@ class _Planner:
                 else:
                     self.notes.to_do.append(f"Before `adopt --take`: {hold}")
             if transfer.is_shared:
-                self.notes.found.append(
-                    f"{title} keeps its other objects. `adopt` prints the steps for that."
-                )
+                self.notes.found.append(f"{title} keeps its other objects.")
         if not review.pipeline.apply:
             self._explain_carried(review, cluster)
         elif any(find_destination(owner).fields for owner in review.deployers):

@@ -20,7 +20,7 @@ from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
 from gitops_rollout.ports import Trees
 from gitops_rollout.source.broken.search import SuspectSearch
 from gitops_rollout.source.broken.suspects import assume_freezes
-from gitops_rollout.source.cached_parser import CachedParser, ContentLoader
+from gitops_rollout.source.cached_parser import CachedParser, ContentLoader, ParsedBuild
 from gitops_rollout.source.classify.classification import parse_options_of
 from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import group_documents
@@ -55,6 +55,7 @@ from gitops_rollout.source.parsed_source import (
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 from gitops_rollout.source.retired_owners import warn_of_retired_owners
+from gitops_rollout.source.sync_overlays import _has_only_releases
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +167,8 @@ class SourceReader:
         roots, not_built = kustomizations.folders_to_build()
 
         # Parse and classify their documents.
-        builds = [build for root in roots for build in self.parser.parse_root(kustomizations, root, skip)]
+        by_root = [(root, self.parser.parse_root(kustomizations, root, skip)) for root in roots]
+        builds = [build for _, own in by_root for build in own]
         parsed_files = self.parser.parse_files(discovered.files)
         parsed_files += [build.parsed_file for build in builds]
         files = {file.path: file for file in discovered.files}
@@ -184,7 +186,8 @@ class SourceReader:
 
         # Check the documents against each other.
         load_content = releases.extend_loader(load_written)
-        parsed = [item for parsed_file in parsed_files for item in parsed_file.items]
+        unpublished = _list_unpublished(by_root)
+        parsed = [item for file in parsed_files for item in file.items if id(item) not in unpublished]
         parsed, load_content = opt_in(parsed, self.parser, load_content)
         grouped = group_documents(parsed, self.parser.options)
         grouped = grouped.accept_excused(self.parser.options, load_content)
@@ -282,6 +285,18 @@ class SourceReader:
         return found, Kustomizations(
             repository, commit, found.kustomizations, limits, found.covered_files, cache, named, self.dropped
         )
+
+
+def _list_unpublished(by_root: Sequence[tuple[KustomizeFolder, Sequence[ParsedBuild]]]) -> set[int]:
+    """Return the ids of the items that only the releases read, because a sync object still applies them."""
+    return {
+        id(item)
+        for root, builds in by_root
+        if _has_only_releases(root.kustomizations[root.file].value)
+        for build in builds
+        for item in build.parsed_file.items
+        if item.category is ItemCategory.OTHER
+    }
 
 
 def _list_origins(releases: Releases, items: Sequence[SourceItem]) -> dict[ObjectKey, RenderedOrigin]:

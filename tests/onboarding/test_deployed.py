@@ -466,6 +466,27 @@ def test_helm_release_that_nothing_leads_to_beats_the_guess_from_its_chart(user)
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("kind", "stays"), [("Ingress", True), ("PodMonitor", False)])
+def test_shared_parent_keeps_the_objects_beside_a_release_unless_they_follow_its_pods(user, kind, stays):
+    spec = {"url": str(user.origin), "ref": {"branch": "main"}}
+    source = document("source.toolkit.fluxcd.io/v1", "GitRepository", "git", spec, namespace="ai")
+    version = {"Ingress": "networking.k8s.io/v1", "PodMonitor": "monitoring.coreos.com/v1"}[kind]
+    files = {
+        "cluster/apps.yaml": flux("apps", "apps"),
+        "apps/kustomization.yaml": "resources: [chat, web.yaml]",
+        "apps/chat/kustomization.yaml": "resources: [all.yaml]",
+        "apps/chat/all.yaml": local_release() + source + document(version, kind, "chat", {}, namespace="ai"),
+        "apps/web.yaml": WEB + server("blog", image="nginx"),
+    }
+    user.has(CHART | files)
+    assert [found["name"] for found in user.init("--commit")["workloads"]] == ["coder"]
+    assert len(publish(user)) == 1
+    published = gitrepo.git(user.origin, "ls-tree", "-r", "--name-only", "rollouts").lower()
+    needs_patch = (user.checkout / "rollout-overlays/apps.patch.txt").exists()
+    assert (needs_patch, "gitrepository" in published, kind.lower() in published) == (not stays,) * 3
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("naming", [local_release(), argo("chat", "charts/llm")], ids=["flux", "argocd"])
 def test_no_release_is_guessed_for_a_chart_that_a_disabled_object_names(user, naming):
     disabled = {"apps/kustomization.yaml": "resources:\n# - release.yaml\n- web.yaml", "apps/web.yaml": WEB}

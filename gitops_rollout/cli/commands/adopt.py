@@ -24,7 +24,7 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
-from gitops_rollout.cli.retiring import retire_owners
+from gitops_rollout.cli.retiring import RetirementResult, retire_owners
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.cluster.apply.adoption import (
@@ -155,7 +155,7 @@ def adopt(  # noqa: PLR0915
         for problem in adoption.problems
     )
     if form is OutputFormat.JSON:
-        owners = [_owner_json(owner, survey, where) for owner in survey.owners]
+        owners = [_owner_json(owner, survey, where, retirement) for owner in survey.owners]
         console.show_json(
             {
                 "workloads": [dict(row) for row in rows],
@@ -171,7 +171,7 @@ def adopt(  # noqa: PLR0915
             problem for workload in report.workloads for problem in (*workload.problems, *workload.blocked)
         )
         console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
-        _show_owners(survey, where)
+        _show_owners(survey, where, retirement)
         console.out.print(_conclude(would_change=would_change, is_held=is_held))
         retirement.show(where.cli_options)
     is_incomplete = take and (
@@ -287,15 +287,22 @@ def _read_published(output: Output) -> dict[ObjectName, Object]:
     }
 
 
-def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline) -> str:
+def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline, retirement: RetirementResult) -> str:
     central = where.pipeline.separate_sync_cluster or ClusterSettings()
     options = {"--kubeconfig": central.kubeconfig, "--context": central.context}
     kubectl = shlex.join(["kubectl", *(f"{name}={value}" for name, value in options.items() if value)])
-    step = describe_next_step(owner, is_safe_to_remove=survey.is_safe_to_remove(owner), kubectl=kubectl)
+    step = describe_next_step(
+        owner,
+        is_safe_to_remove=survey.is_safe_to_remove(owner),
+        kubectl=kubectl,
+        is_retired=retirement.is_retired(owner.name),
+    )
     return complete_text(step, where.cli_options)
 
 
-def _owner_json(owner: OldOwner, survey: Survey, where: SelectedPipeline) -> Object:
+def _owner_json(
+    owner: OldOwner, survey: Survey, where: SelectedPipeline, retirement: RetirementResult
+) -> Object:
     return {
         "kind": owner.name.kind,
         "namespace": owner.name.namespace,
@@ -304,19 +311,18 @@ def _owner_json(owner: OldOwner, survey: Survey, where: SelectedPipeline) -> Obj
         "safeToRemove": survey.is_safe_to_remove(owner),
         "objects": [*map(str, owner.objects)],
         "otherObjects": [*map(str, owner.others)],
-        "next": _next_step(owner, survey, where),
+        "next": _next_step(owner, survey, where, retirement),
         "holds": [{"id": hold.id, "message": str(hold)} for hold in owner.holds],
     }
 
 
-def _show_owners(survey: Survey, where: SelectedPipeline) -> None:
+def _show_owners(survey: Survey, where: SelectedPipeline, retirement: RetirementResult) -> None:
     for owner in survey.owners:
         others = (
             f"Its objects outside the output: {first_few(owner.others, _MAX_OTHERS)}." if owner.others else ""
         )
-        details = filter(
-            None, [others, describe_carried(owner), *_next_step(owner, survey, where).split("\n")]
-        )
+        carried = "" if retirement.is_retired(owner.name) else describe_carried(owner)
+        details = filter(None, [others, carried, *_next_step(owner, survey, where, retirement).split("\n")])
         for line in (describe_owner(owner), *(f"  {detail}" for detail in details)):
             printable = "".join(letter if letter.isprintable() else "?" for letter in line)
             console.out.print(escape(printable), soft_wrap=True)

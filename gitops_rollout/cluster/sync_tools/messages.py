@@ -68,7 +68,9 @@ def describe_carried(owner: OldOwner) -> str:
     return f"The output's sync objects need its {fields}, which `init --deploy` copies." if fields else ""
 
 
-def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str = "kubectl") -> str:
+def describe_next_step(
+    owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str = "kubectl", is_retired: bool = False
+) -> str:
     """`kubectl` is the command that reaches the owner's cluster."""
     # Holds come first: the steps that keep a shared owner already end the effect of its fields.
     if owner.holds:
@@ -90,6 +92,8 @@ def describe_next_step(owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str
         return f"To remove the mark, run: {_TAKE}"
     if not is_safe_to_remove:
         return f"Do not remove it yet: that could delete its objects. First run: {_TAKE}"
+    if is_retired:
+        return "It is retired in Git, and can stay there. `gitops-rollout give-back` needs it."
     return f"It is safe to remove, and its objects stay. {_describe_removal(owner, kubectl)}"
 
 

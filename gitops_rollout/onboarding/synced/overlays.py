@@ -1,6 +1,7 @@
 """Write the overlay that yields a target's servers exactly as their sync object applies them."""
 
 import posixpath
+import re
 from collections.abc import Iterable, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -17,10 +18,12 @@ from gitops_rollout.semantics.flux_variables import has_expressions
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import REPLACES, add_edits, translate_edits
+from gitops_rollout.source.sync_overlays import _ONLY_RELEASES, REPLACES, add_edits, translate_edits
 
 BUILD_FOLDER = "kustomize"
 """The overlay's kustomization is in this subfolder, so that releases and policies are plain files."""
+_UNVERSIONED_KINDS = re.compile(r"Namespace|Ingress|PersistentVolumeClaim|(Helm|Git|OCI)Repository")
+"""Objects of these kinds name no workload, and belong to no revision."""
 
 
 class NotReproduced(Exception):
@@ -46,6 +49,7 @@ class OverlayWriter:
         self._home = home
         self._folder = f"{home}/{BUILD_FOLDER}"
         self._objects = index_objects(target.objects, target.namespace)
+        self._servers = servers
         self._server_files = frozenset(self._objects[key].file for key in servers)
         self._selection = select_objects(self._objects, servers)
 
@@ -84,6 +88,8 @@ class OverlayWriter:
         resources, lost = parts.take_entries(target.folder, target.entries, self._folder)
         if not self._server_files <= {self._objects[key].file for key in parts.taken}:
             raise NotReproduced("a component adds it")
+        if not parts.moved and self._can_stay(parts.taken):
+            return self._write(resources, parts.taken, parts.new_files, {_ONLY_RELEASES: "true"})
         folders = sorted(set(parts.folders))
         inputs = (builder.list_read([folder]) for folder in folders)
         has_own_folders = all(paths & self._server_files for paths in inputs)
@@ -102,6 +108,19 @@ class OverlayWriter:
             parts.remainders[file] = emit({"resources": relative_paths(staying, target.folder)})
             tasks.append(f"The patch adds {file}. List new manifests of that folder there.")
         return replace(take, patch=parts.render_patch(), tasks=tasks)
+
+    def _can_stay(self, taken: Set[ObjectKey]) -> bool:
+        """Return whether the servers are HelmReleases, and the target can go on applying the rest."""
+        releases = [key for key in self._servers if key.kind == "HelmRelease"]
+        values = {
+            (key.namespace, "ConfigMap", at(entry, "name"))
+            for key in releases
+            for entry in sequence(at(self._objects[key].value, "spec", "valuesFrom"))
+        }
+        return len(releases) == len(self._servers) and all(
+            _UNVERSIONED_KINDS.fullmatch(key.kind) or (key.namespace, key.kind, key.name) in values
+            for key in taken - self._servers
+        )
 
     def _is_unchanged(self, folders: list[str], taken: Set[ObjectKey], namespace: str | None) -> bool:
         """Return whether the user's folders yield the taken objects without an overlay."""
@@ -128,7 +147,9 @@ class OverlayWriter:
             {f"{key.kind}/{key.name}" for key in found | wanted if found.get(key) != wanted.get(key)}
         )
 
-    def _write(self, resources: list[str], taken: Set[ObjectKey], files: dict[str, str]) -> Take:
+    def _write(
+        self, resources: list[str], taken: Set[ObjectKey], files: dict[str, str], marks: Object | None = None
+    ) -> Take:
         target = self._target
         base = self._builder.kustomizations.get(target.folder)
         edits = translate_edits(target.source, self._folder, base.value if base else {})
@@ -141,7 +162,7 @@ class OverlayWriter:
             raise NotReproduced(
                 "only the cluster has that object, and its fields may hold values of a Secret"
             )
-        annotations: Object = {REPLACES: target.title}
+        annotations: Object = {REPLACES: target.title, **(marks or {})}
         if target.source.get("postBuild"):
             annotations[POST_BUILD] = emit(self._describe_post_build(taken), sort=False)
         value: Object = {

@@ -56,7 +56,8 @@ def handed_over(environment, root, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path / "checkout")
     git("config", "user.name", "Test")
     git("config", "user.email", "test@example.com")
-    assert "git push" in pipeline("adopt", "--take").err
+    taken = pipeline("adopt", "--take")
+    assert ("git push" in taken.err, "can stay there" in taken.out) == (True, True)
     git("push")
     assert pipeline("once").code == 0
     environment.until(environment.is_synced)
