@@ -476,7 +476,10 @@ class _Planner:
             elif key in named.specs:
                 accepted.append(key)
             else:
-                problems = [f"{problem.path}: {problem.message}" for problem in named.refused.get(key, ())]
+                problems = [
+                    f"{problem.path}: {problem.message}".removeprefix(": ")
+                    for problem in named.refused.get(key, ())
+                ]
                 self._pass_through(file, key, first_few(problems) or "the folder for its policy is not read")
         if len(accepted) < len(servers):
             named = read_as_workloads(files, pipeline, accepted) if accepted else source

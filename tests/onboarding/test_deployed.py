@@ -22,7 +22,7 @@ def server(name="chat", **container):
 
 
 WEB = server("web", image="nginx")
-SETTINGS = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {TAG: v7}"
+SETTINGS = "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {TAG: v7}}"
 CHART = {
     "charts/llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
     "charts/llm/values.yaml": "image: vllm/vllm-openai:v1\n",

@@ -144,7 +144,11 @@ def adopt(  # noqa: PLR0915
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
             survey = hand_over.run(survey)
-        retirement = retire_owners(runner, report.source_commit, survey, commits=take)
+        retirement = (
+            RetirementResult()
+            if is_refused and not any(owner.state is OwnerState.STOPPED for owner in survey.owners)
+            else retire_owners(runner, report.source_commit, survey, commits=take)
+        )
         rows = [
             _table_row(workload, by_folder.get(workload_folder(workload.key)), runner)
             for workload in report.workloads

@@ -256,16 +256,22 @@ class Retirer:
         source = self._pipeline.source
         syncers = self._tools.syncers
         output = self._pipeline.output
-        roots = [
-            name
+        running = {
+            name: syncer
             for name, syncer in syncers.items()
-            if not syncers.keys().isdisjoint(syncer.objects or ())
-            and _find_parent(name, self._tools) in (None, name)
-            and _may_read(syncer, source.url)
+            if _may_read(syncer, source.url)
             and not syncer.reads_output(output.root, output.branch, ())
             and all(owner.name != name for owner in stopped)
+        }
+        roots = [
+            name
+            for name, syncer in running.items()
+            if not syncers.keys().isdisjoint(syncer.objects or ())
+            and _find_parent(name, self._tools) in (None, name)
         ]
-        return roots if len(roots) == 1 and not self._pipeline.apply else []
+        # One that has not synced yet is no owner, but would start a second copy.
+        has_rival = any(path in source.paths for syncer in running.values() for _, path in syncer.folders)
+        return roots if len(roots) == 1 and not (self._pipeline.apply or has_rival) else []
 
     def _list_places(self, name: ObjectName, *, is_retired: bool) -> Iterator[tuple[Object, str, str]]:
         """Yield a model, a file and any kustomization that must list it, beginning at the cluster's root."""

@@ -155,7 +155,7 @@ class SyncGraph:
         namespace = at(reference, "namespace") or key_of(target.syncer).namespace
         root = parent_folder(target.lineage[-1].file)
         by_rank: dict[tuple[bool, int], list[Built]] = {}
-        for written in self.builder.search(f"(?m)^kind: .?{re.escape(wanted[0])}", wanted[1]):
+        for written in self.builder.search(f"kind.?: .?{re.escape(wanted[0])}", wanted[1]):
             if (written.value.get("kind"), key_of(written.value).name) != wanted:
                 continue
             for applier in (

@@ -244,15 +244,16 @@ def test_edit_of_a_retired_owner_gets_a_warning(repository, edit, warning):
     assert [warning in message for message in repository.list_warnings()] == ([True] if warning else [])
 
 
-def test_output_is_bootstrapped_after_a_shared_owner_has_let_go(repository):
-    root, apps = flux("root", "cluster"), flux("apps", "apps")
+@pytest.mark.parametrize(("path", "added"), [("apps", ["rollouts-bootstrap"]), ("./specs", [])])
+def test_output_is_bootstrapped_once_nothing_else_syncs_the_source(repository, path, added):
+    root, apps = flux("root", "cluster"), flux("apps", path)
     repository.install(SyncTool.FLUX)
     repository.write({"cluster/apps.yaml": apps, "apps/web.yaml": SERVER})
     tools = SyncTools({name_of(value, ""): value for value in (applying(root, root, apps), apps)})
 
     repository.write(Retirer(repository.files, PIPELINE, tools, RetirementRecord()).plan([]).files)
 
-    assert sorted(repository.build(root)) == ["apps", "rollouts-bootstrap"]
+    assert sorted(repository.build(root)) == ["apps", *added]
 
 
 def test_namespace_that_only_the_owner_created_is_bootstrapped_past_the_repositorys_filter(repository):
