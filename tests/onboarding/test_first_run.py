@@ -1,8 +1,11 @@
 """`init` writes all that the hand-over needs, or else nothing."""
 
+from types import SimpleNamespace
+
 import pytest
 import yaml
 
+from gitops_rollout.cli.commands import init
 from tests.cli.shell import run
 from tests.onboarding.manifests import argo, deployment, document, flux, holds
 
@@ -129,3 +132,19 @@ def test_further_source_of_a_rendered_application_is_published_too(user):
         assert not holds(user.init(*options))
         (pipeline,) = user.pipelines
         assert (pipeline["source"]["paths"][1:], pipeline["defaultNamespace"]) == (["extra"], "serving")
+
+
+@pytest.mark.parametrize("answer", [True, False])
+def test_terminal_asks_once_about_all_manual_syncs(user, monkeypatch, answer):
+    files = {f"{name}/all.yaml": yaml.safe_dump(deployment(name)) for name in "ab"}
+    user.has(files | {"sync.yaml": argo("a", "a", syncPolicy={}) + argo("b", "b", syncPolicy={})})
+    questions = []
+    terminal = SimpleNamespace(isatty=lambda: True)
+    monkeypatch.setattr(init, "sys", SimpleNamespace(stdin=terminal, stdout=terminal))
+    monkeypatch.setattr(init.typer, "confirm", lambda question: questions.append(question) or answer)
+
+    printed = user("init", "--deploy", "install", "--sync", "argocd").out
+
+    (question,) = questions
+    assert "Application/a, Application/b" in question.replace(" and ", ", ")
+    assert ("wait for a person" in " ".join(printed.split())) is not answer
