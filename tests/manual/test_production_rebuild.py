@@ -202,10 +202,16 @@ def give_back(team, *options):
     print(run())
     team.guide.shell("git push -q")
     team.tool.resync()
-    team.guide.shell("kubectl --context production delete -k install --wait=false")
-    if team.tool.name == "flux":
-        team.guide.shell("kubectl --context production delete kustomizations -A -l gitops-rollout.io/part")
-    team.until(lambda: "Committed the old owners" in run())
+
+    def delete_output_syncers():
+        """A last sync of the bootstrap may create them again. The command then repeats its step."""
+        delete = "kubectl --context production delete --ignore-not-found"
+        team.guide.shell(f"{delete} -k install --wait=false")
+        if team.tool.name == "flux":
+            team.guide.shell(f"{delete} kustomizations -A -l gitops-rollout.io/part")
+        return "Committed the old owners" in run()
+
+    team.until(delete_output_syncers)
     team.guide.shell("git push -q")
     team.tool.resync()
     team.until(lambda: "are active" in run())
