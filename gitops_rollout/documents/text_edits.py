@@ -57,6 +57,11 @@ def _compare(text: str, node: yaml.Node, old: Json, new: Json) -> Iterator[_Edit
             yield _append(text, node, node.value[0][0].start_mark.column, added)
     elif _is_block(node) and isinstance(old, list) and isinstance(new, list) and new:
         yield from _compare_lists(text, node, old, new)
+    elif _is_literal(node) and isinstance(old, str) and isinstance(new, str) and _has_same_height(old, new):
+        position = text.index("\n", node.start_mark.index)
+        for before, after in zip(old.split("\n"), new.split("\n"), strict=True):
+            position = text.index(before, position) + len(before)
+            yield _Edit(position - len(before), position, after)
     else:
         start = node.start_mark.index
         space = " " if _is_block(node) or text[start - 1] != " " else ""
@@ -90,6 +95,14 @@ def _append(text: str, node: yaml.Node, column: int, added: Json) -> _Edit:
 
 def _is_block(node: yaml.Node) -> bool:
     return isinstance(node, yaml.CollectionNode) and not node.flow_style
+
+
+def _is_literal(node: yaml.Node) -> bool:
+    return isinstance(node, yaml.ScalarNode) and node.style == "|"
+
+
+def _has_same_height(old: str, new: str) -> bool:
+    return old.count("\n") == new.count("\n")
 
 
 def _find_end(text: str, node: yaml.Node) -> int:

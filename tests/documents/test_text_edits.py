@@ -34,6 +34,7 @@ VALUE = yaml.safe_load(WRITTEN)
     ("path", "new", "old_text", "new_text"),
     [
         (("metadata", "annotations"), {"a": "true"}, "# short\n", '# short\n  annotations:\n    a: "true"\n'),
+        (("spec", "path"), "two\nwords\n", "    lines", "    words"),
         (("spec", "suspend"), True, "# The end", "  suspend: true\n# The end"),
         (("spec", "dependsOn"), [{"name": "chat"}], "    - name: gpu\n      namespace: system\n", ""),
         (("spec", "dependsOn", 0), {"namespace": "system"}, "name: gpu\n      ", ""),

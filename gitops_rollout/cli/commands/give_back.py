@@ -158,6 +158,10 @@ class _Leaving:
                 found = assess_return(spec, kind, workload.state, self._survey.lives, self.cluster)
             costs.add(found.cost)
             console.out.print(f"{workload_ref(key)}: {found.message}.", markup=False, soft_wrap=True)
+        if reverted := self._restorer.list_reverted(self.source):
+            console.show_warning(
+                f"the old owners would change {first_few(reverted)}. Copy the edits of the overlays to them"
+            )
         if Cost.NONE in costs and self.source.rendered_origins:
             console.show_warning("if a chart's version has changed, a checksum in its pods may restart them")
         return costs

@@ -6,24 +6,28 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
-from gitops_rollout.api.json_values import Object, text
+from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.policy.parsing import GROUP
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, HELM_RELEASE
+from gitops_rollout.documents.load import Document, Limits
+from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.retirement import stopping
 from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.retiring import remove_bootstrap_objects
 from gitops_rollout.onboarding.synced.builds import Builder, Built
-from gitops_rollout.onboarding.synced.targets import Target
+from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import key_of_workload
 from gitops_rollout.semantics.canonical import forms_equal
-from gitops_rollout.semantics.flux_variables import has_expressions
 from gitops_rollout.source.helm.release import resolve_path
+from gitops_rollout.source.helm.version_selectors import without_version_selectors
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
-from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.kustomize.post_build import substitute_document
+from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.retired_owners import RECORD_FILE, RetiredOwner, RetirementRecord, read_declared
+from gitops_rollout.source.sync_folders import SyncFolders
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 
@@ -81,17 +85,27 @@ class Restorer:
             title = f"{origin.kind}/{origin.name}"
             if key in rendered.objects and title in known:
                 copied = (entry for entry in self._retired if f"{entry.kind}/{entry.name}" == title)
-                file = next((entry.file for entry in copied if not entry.rendered), "")
-                return f"the pipeline renders a copy of {file}, which its owner would ignore" if file else ""
+                if file := next((entry.file for entry in copied if not entry.rendered), ""):
+                    return f"the pipeline renders a copy of {file}, which its owner would ignore"
+                file = self._find_differing(origin, rendered.manifest)
+                return f"its owner would build {file} differently" if file else ""
         kind = source.kinds[key.kind]
         for file, value in self._applied:
             if key_of(value, key.namespace) == key:
                 written = kind.check(value, key.namespace).spec
                 is_equal = written and forms_equal(kind.canonical(written.text), kind.canonical(spec.text))
-                return (
-                    "" if is_equal or has_expressions(value) else f"its owner would build {file} differently"
-                )
+                return "" if is_equal else f"its owner would build {file} differently"
         return "no stopped or retired owner deploys it"
+
+    def list_reverted(self, source: Source) -> list[str]:
+        """Return the other objects that an old owner would build differently from the source."""
+        objects = source.passthrough
+        return [f"{key.kind}/{key.name}" for key in objects if self._find_differing(key, objects[key].value)]
+
+    def _find_differing(self, key: ObjectKey, wanted: Object) -> str:
+        """Return the file from which an owner builds an object with other content; empty if none does."""
+        same = (built for built in self._applied if key_of(built.value, key.namespace) == key)
+        return next((file for file, value in same if _content_of(value) != _content_of(wanted)), "")
 
     @cached_property
     def _retired(self) -> list[RetiredOwner]:
@@ -116,7 +130,23 @@ class Restorer:
                 if owner["kind"] != HELM_RELEASE and ("path" in source or "sourceRef" in source):
                     folder = resolve_path("", text(source.get("path"))) or ""
                     with suppress(NotBuilt):
-                        yield from Target(self.builder, owner, "", source, folder).objects
+                        yield from self._substitute(Target(self.builder, owner, "", source, folder))
+
+    def _substitute(self, target: Target) -> list[Built]:
+        if not target.source.get("postBuild"):
+            return target.objects
+        files = self.builder.files
+        graph = SyncGraph(self.builder, SyncFolders(files.base, files.commit, self.pipeline.source.url))
+        # The declared file tells which cluster's ConfigMap is meant.
+        file = next((owner.file for owner in self._retired if owner.declaration == target.title), "")
+        variables = graph.read_variables(replace(target, file=file))
+        return [
+            Built(
+                file,
+                mapping(substitute_document(Document(1, 1, value, b""), file, variables, Limits()).value),
+            )
+            for file, value in target.objects
+        ]
 
     def _unlist_deleted(self, edits: FileEdits) -> None:
         deleted = {file for file, content in edits.files.items() if not content}
@@ -124,6 +154,11 @@ class Restorer:
             file = self.builder.kustomization_file(folder)
             if file not in deleted and (listed := deleted.intersection(parsed.resource_paths)):
                 edits.remove_entries(file, ("resources",), partial(_is_among, folder, listed))
+
+
+def _content_of(value: Object) -> list[Json]:
+    spec = without(mapping(without_version_selectors(value).get("spec")), ("suspend",))
+    return [spec, value.get("data")]
 
 
 def _is_among(folder: str, files: set[str], entry: object) -> bool:

@@ -21,6 +21,7 @@ from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.source.application_sets import generate_applications
 from gitops_rollout.source.retired_owners import SKIP_RECONCILE, RetirementRecord, read_record
 from gitops_rollout.source.sync_overlays import list_sources
+from tests.reconcile.support.specs import config, serving
 
 pytestmark = pytest.mark.slow
 URL = "https://git.example.com/team/specs"
@@ -297,3 +298,23 @@ def test_owner_that_cannot_be_retired_safely_is_left_alone_with_a_warning(
     plan = repository.retire(chat, applying(root, chat), others=others)
 
     assert (plan.files, [reason in warning for warning in plan.warnings]) == ({}, [True])
+
+
+@pytest.mark.parametrize(("zone", "is_same"), [("UTC", True), ("CET", False)])
+def test_way_back_notices_a_variable_that_was_changed_in_the_overlay(repository, zone, is_same):
+    chat = flux("chat", "app", postBuild={"substitute": {"ZONE": "UTC"}})
+    annotations = {"gitops-rollout.io/post-build": f"substitute: {{ZONE: {zone}}}"}
+    repository.write(
+        {
+            "specs/kustomization.yaml": listing("../app") | {"metadata": {"annotations": annotations}},
+            "app/kustomization.yaml": listing("chat.yaml", "notes.yaml"),
+            "app/chat.yaml": serving(image="engine:${ZONE}"),
+            "app/notes.yaml": config(value="${ZONE}"),
+        }
+    )
+    source = repository.files.read(PIPELINE)
+    restorer = Restorer(Builder(repository.files, PIPELINE), PIPELINE, RetirementRecord(), [chat])
+    (spec,) = source.specs.values()
+    assert (restorer.why_not_deployed(spec, source), restorer.list_reverted(source)) == (
+        ("", []) if is_same else ("its owner would build app/chat.yaml differently", ["ConfigMap/notes"])
+    )
