@@ -33,7 +33,7 @@ spec:
         namespace: serving
       syncPolicy:
         automated:
-          prune: false
+          # No `prune`: Argo CD drops an explicit false, and the set would then stay out of sync.
           selfHeal: true
         retry:
           limit: 20

@@ -54,7 +54,9 @@ class RetirementResult:
             console.show_message("to do:", complete_text(self.next_step, cli_options))
 
 
-def retire_owners(runner: PipelineRunner, commit: str, survey: Survey, *, commits: bool) -> RetirementResult:
+def retire_owners(
+    runner: PipelineRunner, commit: str, survey: Survey, *, commits: bool, pushes: bool
+) -> RetirementResult:
     """`commit` is the source's newest. Nothing is retired until the whole hand-over is made."""
     is_active = any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
     if not commit or survey.is_blocked or is_active or not survey.tools.syncers:
@@ -72,6 +74,8 @@ def retire_owners(runner: PipelineRunner, commit: str, survey: Survey, *, commit
         return RetirementResult(next_step=f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take")
     pushed = read_record(runner.reader.parser.repository, commit) or RetirementRecord()
     push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
+    if push and pushes:
+        push = "" if copy.push() else f"The commit could not be pushed. {push}"
     step = f"{push}. Until then, {_DANGER}." if push else ""
     return RetirementResult(plan, bool(plan.files), step, record)
 

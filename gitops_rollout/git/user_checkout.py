@@ -18,6 +18,14 @@ def commit_new_files(root: Path, files: Sequence[str], message: str) -> None:
         raise
 
 
+def _push_head(root: Path) -> bool:
+    """Return whether the push succeeded. Git's error is dropped, because it may quote a URL's password."""
+    with suppress(Refused):
+        _git(root, "push", "--quiet", "origin", "HEAD")
+        return True
+    return False
+
+
 def list_uncommitted(root: Path, folders: Sequence[str]) -> list[str]:
     """Return the new, changed and deleted files below these folders; none if git cannot tell."""
     with suppress(Refused):

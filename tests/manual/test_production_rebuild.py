@@ -205,11 +205,10 @@ def give_back(team, *options):
 
     def delete_output_syncers():
         """A last sync of the bootstrap may create them again. The command then repeats its step."""
-        delete = "kubectl --context production delete --ignore-not-found"
-        team.guide.shell(f"{delete} -k install --wait=false")
-        if team.tool.name == "flux":
-            team.guide.shell(f"{delete} kustomizations -A -l gitops-rollout.io/part")
-        return "Committed the old owners" in run()
+        step = run()
+        for command in re.findall(r"kubectl .*", step):
+            team.guide.shell(command)
+        return "Committed the old owners" in step
 
     team.until(delete_output_syncers)
     team.guide.shell("git push -q")

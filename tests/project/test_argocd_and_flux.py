@@ -160,7 +160,7 @@ def test_only_workload_folders_are_pruned_with_their_kustomization(listed: dict[
 
 
 def test_cluster_scoped_objects_are_never_pruned(listed: dict[str, Any]) -> None:
-    argo = CLUSTER["template"]["spec"]["syncPolicy"]["automated"]["prune"]
+    argo = CLUSTER["template"]["spec"]["syncPolicy"]["automated"].get("prune", False)
     assert (argo, listed["cluster"]["prune"], KUSTOMIZATIONS["rollouts-cluster"]["prune"]) == (False,) * 3
 
 

@@ -66,7 +66,7 @@ _COLUMNS = ("WORKLOAD", "CLUSTER", "REVISION", "STRATEGY", "CONTROLLER", "REPLIC
 
 
 @with_pipeline
-def adopt(  # noqa: PLR0915
+def adopt(  # noqa: PLR0915, PLR0917
     where: SelectedPipeline,
     take: Annotated[
         bool, typer.Option("--take", help="Stop the old owners, and take over the objects without a restart")
@@ -84,23 +84,26 @@ def adopt(  # noqa: PLR0915
         str,
         typer.Option("--accept", metavar="ID", help="Go on despite these holds (KIND/NAME:FIELD,...)"),
     ] = "",
+    push: Annotated[
+        bool, typer.Option("--push", help="With --take: push the checkout after its commit")
+    ] = False,
 ) -> None:
     """Show what applying the output branch would change in the running workloads.
 
     Run it before you hand existing workloads over to gitops-rollout. Without --take, it is a server-side dry
     run that changes nothing. It names the Flux or Argo CD objects that own them, and says whether those are
     safe to remove. The pipeline's settings must name a cluster. In a checkout of the source, --take also
-    commits the change that retires the old owners, which you then push.
+    commits the change that retires the old owners.
 
     Examples:
       gitops-rollout adopt
-      gitops-rollout adopt --take
+      gitops-rollout adopt --take --push
 
     Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change, or
     the hand-over is held or was refused.
     """
-    if former_owner and not take:
-        raise typer.BadParameter("it needs --take", param_hint="--from")
+    if (former_owner or push) and not take:
+        raise typer.BadParameter("it needs --take", param_hint="--from" if former_owner else "--push")
     accepted = frozenset(name for name in former_owner.split(",") if "/" in name)
     former_pipeline = "" if accepted else former_owner
     # With Flux or Argo CD as the applier, the objects are only released, and not taken by our field manager.
@@ -147,7 +150,7 @@ def adopt(  # noqa: PLR0915
         retirement = (
             RetirementResult()
             if is_refused and not any(owner.state is OwnerState.STOPPED for owner in survey.owners)
-            else retire_owners(runner, report.source_commit, survey, commits=take)
+            else retire_owners(runner, report.source_commit, survey, commits=take, pushes=push)
         )
         rows = [
             _table_row(workload, by_folder.get(workload_folder(workload.key)), runner)

@@ -6,7 +6,7 @@ sync objects, it restores the owners in Git, and it resumes them once the cluste
 
 import shlex
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -138,7 +138,25 @@ class _Leaving:
             if syncer.reads_output(output.root, output.branch, ())
         ]
         users.sort(key=lambda name: name.kind != APPLICATION_SET)
-        return [_SERVICE, *users] if self.cluster.live("apps/v1", _SERVICE) else users
+        # Without its sync objects, a service that other pipelines need changes nothing here.
+        may_stay = self._has_other_pipelines and not self.runner.pipeline.apply
+        return [_SERVICE, *users] if not may_stay and self.cluster.live("apps/v1", _SERVICE) else users
+
+    @property
+    def _has_other_pipelines(self) -> bool:
+        return len(self.runner.settings.pipelines) > 1
+
+    def _describe_deletion(self) -> Iterator[str]:
+        pipeline = self.runner.pipeline
+        if self._has_other_pipelines:
+            yield f"Remove the pipeline {pipeline.name} from the service's settings and installation."
+        yield f"Delete {first_few(self._users)}, which deletes no workload:"
+        if _SERVICE in self._users:
+            advice = "apply it again afterwards" if self._has_other_pipelines else "or its whole installation"
+            yield f"  {_delete(pipeline.cluster, [_SERVICE])}  # {advice}"
+        for namespace in sorted({name.namespace for name in self._users if name != _SERVICE}):
+            names = [name for name in self._users if name.namespace == namespace and name != _SERVICE]
+            yield f"  {_delete(pipeline.separate_sync_cluster or pipeline.cluster, names)}"
 
     @property
     def has_objects_to_return(self) -> bool:
@@ -177,11 +195,7 @@ class _Leaving:
         if files or pipeline.name in pushed.bootstrap:
             yield f"{push}, and wait until that is synced."
         if self._users:
-            yield (
-                f"Delete {first_few(self._users)}, which deletes no workload. After `init --deploy FOLDER`, "
-                "use `kubectl delete -k FOLDER`. With Flux, follow it with `kubectl delete kustomizations "
-                "-A -l gitops-rollout.io/part`."
-            )
+            yield from self._describe_deletion()
         if files or self._users or pipeline.name in pushed.bootstrap:
             yield f"Afterwards, run: {self.command}"
             return
@@ -219,19 +233,24 @@ class _Leaving:
         yield from self._describe_leftovers()
 
     def _describe_leftovers(self) -> Iterator[str]:
-        by_namespace: dict[str, list[str]] = {}
+        by_namespace: dict[str, list[ObjectName]] = {}
         lives = sorted(self._survey.lives.items(), key=lambda pair: "Route" not in pair[0].kind)
         for name, live in lives:  # routes first, so that no request is sent to pods that are stopping
             if live and name in self.generated and name not in self._returned:
-                resource = f"{name.kind.lower()}.{name.group}".rstrip(".")
-                by_namespace.setdefault(name.namespace, []).append(f"{resource}/{name.name}")
-        settings = self.runner.pipeline.cluster or ClusterSettings()
-        options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
-        kubectl = ["kubectl", *(f"{name}={value}" for name, value in options.items() if value)]
+                by_namespace.setdefault(name.namespace, []).append(name)
         if by_namespace:
             yield "Once their workloads are ready, and not before, delete the generated objects:"
-        for namespace, names in by_namespace.items():
-            yield "  " + shlex.join([*kubectl, "delete", "-n", namespace, *names])
+        for names in by_namespace.values():
+            yield f"  {_delete(self.runner.pipeline.cluster, names)}"
+
+
+def _delete(cluster: ClusterSettings | None, names: Sequence[ObjectName]) -> str:
+    """Return the command that deletes objects of one namespace."""
+    settings = cluster or ClusterSettings()
+    options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
+    kubectl = ["kubectl", *(f"{name}={value}" for name, value in options.items() if value)]
+    resources = (f"{name.kind.lower()}.{name.group}".rstrip(".") + f"/{name.name}" for name in names)
+    return shlex.join([*kubectl, "delete", "--ignore-not-found", "-n", names[0].namespace, *resources])
 
 
 def _list_stopped(survey: Survey) -> list[OldOwner]:

@@ -58,7 +58,7 @@ def handed_over(environment, root, tmp_path, monkeypatch):
     git("config", "user.email", "test@example.com")
     taken = pipeline("adopt", "--take")
     assert ("git push" in taken.err, "can stay there" in taken.out) == (True, True)
-    git("push")
+    assert "to do" not in pipeline("adopt", "--take", "--push").err
     assert pipeline("once").code == 0
     environment.until(environment.is_synced)
     assert "to do" not in pipeline("adopt").err
