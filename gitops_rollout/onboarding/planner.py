@@ -45,6 +45,7 @@ from gitops_rollout.onboarding.releases import ReleaseProposer
 from gitops_rollout.onboarding.remote_charts import find_remote_servers
 from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
+from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.onboarding.synced.dependants import _remove_reference
 from gitops_rollout.onboarding.synced.deployed import Deployed, _list_further_sources
 from gitops_rollout.onboarding.synced.targets import SyncGraph
@@ -56,7 +57,7 @@ from gitops_rollout.source.lint.manifests.sync_fields import _MANUAL_FIELDS, DES
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.model_servers import list_servers
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.source.sync_folders import SyncFolders
+from gitops_rollout.source.sync_folders import SyncFolders, list_synced_folders
 
 DEFAULT_PATHS = ("specs",)
 ReadCluster = Callable[[ClusterSettings], ClusterFacts]
@@ -234,7 +235,7 @@ class _Planner:
         check_pipeline_names("--prometheus", request.prometheus, environments)
         check_pipeline_names("--prometheus-label", request.prometheus_labels, environments)
         check_pipeline_names("--sync-context", request.sync_clusters, environments)
-        assigned = assign_clusters(environments, request.clusters)
+        assigned = assign_clusters(environments, request.clusters, self._list_synced(environments))
         choices = [
             (self._chosen_fields(found, assigned.get(found.name), is_alone=len(environments) == 1), found)
             for found in environments
@@ -244,6 +245,18 @@ class _Planner:
             self._read_place,
         )
         return [self._draft_pipeline(chosen, found) for chosen, found in choices]
+
+    def _list_synced(self, environments: Sequence[layout.Environment]) -> list[str]:
+        """Return the environments with a folder that a sync object of the named cluster deploys."""
+        if self.files is None or len(environments) == 1:
+            return []
+        live = self._read_named_cluster().objects
+        pipeline = parse_pipeline(self.request.pipeline)
+        folders = {path for syncer in live for path in list_synced_folders(syncer, live, pipeline.source.url)}
+        builder = Builder(self.files, pipeline)
+        return [
+            found.name for found in environments if folders & {*found.paths, *builder.list_read(found.paths)}
+        ]
 
     def _draft_pipeline(self, chosen: Object, environment: layout.Environment) -> Object:
         cluster = self._read_facts(parse_pipeline(chosen))

@@ -123,8 +123,11 @@ def warn_of_retired_owners(tree: Trees, commit: str, passed_on: Collection[Objec
             for key in passed_on
         )
         if not declared:
-            continue
-        if not owner.patch and not _is_stopped(declared):
+            message = (
+                f"the retired {title} is no longer here, so edits to it go unnoticed. In {RECORD_FILE}, "
+                "correct its file, or remove its entry if you have deleted it"
+            )
+        elif not owner.patch and not _is_stopped(declared):
             message = (
                 f"{title} is no longer retired, so a rebuilt cluster would start a second copy of its "
                 "workloads. Undo that edit, or run: gitops-rollout give-back"

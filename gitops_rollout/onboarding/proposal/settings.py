@@ -36,17 +36,20 @@ def check_pipeline_names(option: str, named: Collection[str], environments: Sequ
         )
 
 
-def assign_clusters(environments: Sequence[Environment], clusters: Mapping[str, Object]) -> dict[str, Object]:
+def assign_clusters(
+    environments: Sequence[Environment], clusters: Mapping[str, Object], _synced: Collection[str] = ()
+) -> dict[str, Object]:
     """Return the `cluster` setting of each pipeline that has one. Raises BadSettings for an unknown name.
 
-    Pipelines that define the same workload cannot share a cluster. The one that the context's name mentions
-    gets it, or else the first.
+    Pipelines that define the same workload cannot share a cluster. It goes to the one that it syncs already
+    (`_synced`), or else to the one that the context's name mentions, or else to the first.
     """
     check_pipeline_names("--context", clusters, environments)
     assigned = {name: cluster for name, cluster in clusters.items() if name}
     context = text(at(clusters.get(""), "context"))
     taken: set[WorkloadKey] = set()
-    for environment in sorted(environments, key=lambda found: found.name not in context) if context else ():
+    ranked = sorted(environments, key=lambda found: (found.name not in _synced, found.name not in context))
+    for environment in ranked if context else ():
         if environment.name not in assigned and taken.isdisjoint(environment.workloads):
             assigned[environment.name] = clusters[""]
             taken |= environment.workloads

@@ -93,3 +93,14 @@ def test_installed_crd_that_is_only_ever_created_is_not_compared(environment):
     taken = environment.pipeline("adopt", "--take")
 
     assert taken.code == 0, taken.out + taken.err
+
+
+def test_context_goes_to_the_environment_that_its_cluster_syncs(environment):
+    server = commit_server(environment)
+    for name in ("staging", "production"):
+        environment.commit_objects(f"apps/{name}/kustomization.yaml", {"resources": ["../chat"]})
+    environment.commit_objects("apps/chat/kustomization.yaml", {"resources": ["all.yaml"]})
+    environment.apply(environment.syncing("old", "apps/production"))
+    environment.until(lambda: environment.objects.get(server))
+
+    assert init_and_push(environment) == ["adopt", "--take", "-p", "production"]

@@ -230,6 +230,7 @@ def test_only_the_retired_members_of_a_set_are_skipped(repository, written):
     [
         (("path: specs", "path: specs\n  images: [{name: engine, newTag: v2}]"), "reaches no cluster"),
         (("  suspend: true\n", ""), "no longer retired"),
+        (("name: chat", "name: moved"), "no longer here"),
         (("path: specs", "path: specs\n  interval: 1h"), None),
     ],
 )
