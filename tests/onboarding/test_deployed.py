@@ -451,6 +451,32 @@ def test_each_document_of_a_patch_goes_with_its_own_object(user, patches):
     assert build("apps") == {key: value for key, value in before.items() if key[1] != "chat"}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("prefix", ["", "\nnamePrefix: new-"])
+def test_patch_leaves_the_server_in_a_base_that_another_cluster_builds(user, prefix):
+    user.has(
+        {
+            "clusters/staging/apps.yaml": flux("apps", "apps/staging"),
+            "clusters/production/apps.yaml": flux("apps", "apps/production"),
+            "apps/staging/kustomization.yaml": "resources: [../base]",
+            "apps/production/kustomization.yaml": f"resources: [../base]{prefix}",
+            "apps/base/kustomization.yaml": "resources: [chat.yaml, web.yaml]",
+            "apps/base/chat.yaml": server(),
+            "apps/base/web.yaml": WEB + server("blog", image="nginx"),
+        }
+    )
+    before = build("apps/staging")
+    steps = " ".join(user("init", "--commit").out.split())
+    if prefix:  # a deletion by name would miss
+        assert "also takes them from Kustomization/apps of clusters/staging/apps.yaml" in steps
+        return
+    user.git("apply", "--index", "rollout-overlays/apps/production.patch.txt")
+    assert build("apps/staging") == before
+    assert build("apps/production") == {key: value for key, value in before.items() if key[1] != "chat"}
+    user.git("apply", "--index", "rollout-overlays/apps/staging.patch.txt")
+    assert build("apps/staging") == build("apps/production")
+
+
 def local_release():
     chart = {"chart": "./charts/llm", "sourceRef": {"kind": "GitRepository", "name": "git"}}
     spec = {"chart": {"spec": chart}, "releaseName": "coder"}

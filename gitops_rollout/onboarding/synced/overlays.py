@@ -107,6 +107,14 @@ class OverlayWriter:
             file = builder.kustomization_file(target.folder)
             parts.remainders[file] = emit({"resources": relative_paths(staying, target.folder)})
             tasks.append(f"The patch adds {file}. List new manifests of that folder there.")
+        sharing = [
+            other
+            for other in self._graph.targets
+            if other is not target and not other.inputs.isdisjoint(parts.remainders)
+        ]
+        if sharing and not parts.spare(target.folder, {path for other in sharing for path in other.inputs}):
+            names = first_few(sorted({f"{other.title} of {other.lineage[-1].file}" for other in sharing}))
+            tasks.append(f"The patch also takes them from {names}. Turn that one's pruning off first, too.")
         return replace(take, patch=parts.render_patch(), tasks=tasks)
 
     def _can_stay(self, taken: Set[ObjectKey]) -> bool:

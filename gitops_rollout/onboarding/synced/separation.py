@@ -7,21 +7,23 @@ so a file gets a kustomization beside it or, where one is there already, moves t
 
 import difflib
 import posixpath
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, field
 
 import yaml
 
-from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.onboarding.synced.builds import Builder, Built, relative_paths
+from gitops_rollout.documents.text_edits import edit_document
+from gitops_rollout.onboarding.synced.builds import Builder, Built, index_objects, relative_paths
 from gitops_rollout.onboarding.synced.selection import Selection
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.file_discovery import parent_folder
 from gitops_rollout.source.helm.release import resolve_path
-from gitops_rollout.source.kustomize.kustomization_file import read_kustomization
+from gitops_rollout.source.kustomize.kustomization_file import NotBuilt, read_kustomization
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, _has_image, _has_target
 from gitops_rollout.source.parsed_source import ObjectKey
 
@@ -90,6 +92,30 @@ class Separation:
                 {"resources": relative_paths(files, place)}
             )
         return [*resources, *beside], lost
+
+    def spare(self, folder: str, shared: Set[str]) -> bool:
+        """Leave the files of other builds alone, and delete the objects in this folder's kustomization.
+
+        Return False, and change nothing, if that does not give the same build.
+        """
+        builder = self.builder
+        file = builder.kustomization_file(folder)
+        if folder not in builder.kustomizations or not shared.isdisjoint((folder, file)):
+            return False
+        own = {path: content for path, content in self.remainders.items() if path not in shared}
+        written = own.get(file) or builder.read_text(file)
+        value = mapping(load_single_or_none(written.encode()))
+        try:
+            wanted = index_objects(builder.build(folder, self.remainders), "").keys()
+            extra = index_objects(builder.build(folder, own), "").keys() - wanted
+            patches = [*sequence(value.get("patches")), *map(_build_deletion, sorted(extra))]
+            own[file] = edit_document(written, {**value, "patches": patches})
+            if index_objects(builder.build(folder, own), "").keys() != wanted:
+                return False
+        except NotBuilt:
+            return False
+        self.remainders = own
+        return True
 
     def render_patch(self) -> str:
         lines: list[str] = []
@@ -220,3 +246,11 @@ def _remove_entries(content: str, value: Object, removed: list[Json]) -> str:
     edited = "\n".join(line for number, line in enumerate(content.split("\n")) if number not in dropped)
     emptied = {name: None if part == [] and value[name] else part for name, part in wanted.items()}
     return edited if load_single_or_none(edited.encode()) == emptied else emit(wanted, sort=False)
+
+
+def _build_deletion(key: ObjectKey) -> Object:
+    """Patches run before a generator's hash is appended to the name."""
+    is_generated = key.kind in ("ConfigMap", "Secret")
+    name = re.sub(r"-[2456789bcdfghkmt]{10}$", "", key.name) if is_generated else key.name
+    stub: Object = {"$patch": "delete", "apiVersion": "v1", "kind": key.kind, "metadata": {"name": name}}
+    return {"target": {"kind": key.kind, "name": name}, "patch": emit(stub)}
