@@ -6,6 +6,8 @@ extension, so that no sync tool takes it for a manifest.
 
 import hashlib
 import json
+import posixpath
+import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
@@ -25,6 +27,7 @@ RECORD_FILE = ".retired-owners"
 SKIP_RECONCILE = "argocd.argoproj.io/skip-reconcile"
 _HEADER = "# Written by `gitops-rollout adopt --take`. `gitops-rollout give-back` reverses these changes.\n"
 _WITHOUT_EFFECT = ("suspend", "interval", "retryInterval", "timeout", "info", "revisionHistoryLimit")
+_PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _NOT_RENDERED = (
     *("project", "destination.server", "destination.name", "ignoreDifferences", "syncPolicy.syncOptions"),
     *("serviceAccountName", "kubeConfig", "dependsOn", "driftDetection"),
@@ -46,7 +49,9 @@ class RetiredOwner:
     patch: str = ""
     """The file whose patch retires it. Without one, the document itself was changed."""
     digest: str = ""
-    """Of the fields whose edits no longer take effect."""
+    """Of the fields and patches whose edits no longer take effect."""
+    kustomizations: tuple[str, ...] = ()
+    """The files through which its parent builds it, and which the pipeline does not read."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +63,7 @@ class RetirementRecord:
     def render(self) -> str:
         """Return the content of the file; empty if it is not needed."""
         content: Object = {
-            "owners": [asdict(owner) for owner in self.owners],
+            "owners": [asdict(owner) | {"kustomizations": [*owner.kustomizations]} for owner in self.owners],
             "bootstrap": {name: [*files] for name, files in self.bootstrap.items()},
         }
         return _HEADER + emit(content, sort=False) if self.owners or self.bootstrap else ""
@@ -71,9 +76,13 @@ def read_record(tree: Trees, commit: str) -> RetirementRecord | None:
     content = load_single_or_none(raw, Limits())
     if not isinstance(at(content, "owners"), list):
         return None
-    names = [part.name for part in fields(RetiredOwner) if part.name != "rendered"]
+    names = [part.name for part in fields(RetiredOwner) if part.type is str]
     owners = (
-        RetiredOwner(rendered=at(entry, "rendered") is True, **{name: _text(entry, name) for name in names})
+        RetiredOwner(
+            rendered=at(entry, "rendered") is True,
+            kustomizations=tuple(map(text, sequence(at(entry, "kustomizations")))),
+            **{name: _text(entry, name) for name in names},
+        )
         for entry in sequence(at(content, "owners"))
     )
     bootstrap = mapping(at(content, "bootstrap"))
@@ -88,10 +97,12 @@ def _text(entry: Json, name: str) -> str:
 
 def read_declared(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
     """Return an owner as its file declares or generates it; empty if it is no longer there."""
-    documents: list[Object] = []
-    with suppress(Unreadable):
-        documents = [mapping(found.value) for found in load(tree.read(commit, owner.file) or b"", Limits())]
-    named = [value for value in documents if value.get("kind") and title_of(value) == owner.declaration]
+    documents = _read_documents(tree, commit, owner.file)
+    named = [
+        value
+        for value in map(mapping, documents)
+        if value.get("kind") and title_of(value) == owner.declaration
+    ]
     named.sort(key=lambda value: at(value, "metadata", "namespace") != owner.namespace)
     if not named or named[0]["kind"] != "ApplicationSet":
         return named[0] if named else {}
@@ -102,11 +113,32 @@ def read_declared(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
     return next((member for member in members if at(member, "metadata", "name") == owner.name), {})
 
 
-def compute_digest(declared: Object, *, is_rendered: bool) -> str:
+def compute_digest(owner: RetiredOwner, declared: Object, tree: Trees, commit: str) -> str:
     spec = mapping(declared.get("spec"))
-    names = _NOT_RENDERED if is_rendered else spec.keys() - _WITHOUT_EFFECT
+    names = _NOT_RENDERED if owner.rendered else spec.keys() - _WITHOUT_EFFECT
     watched = {name: value for name in names if (value := at(spec, *name.split("."))) is not None}
-    return hashlib.sha256(json.dumps(watched, sort_keys=True).encode()).hexdigest()[:12]
+    content = json.dumps([watched, *_list_patches(owner, tree, commit)], sort_keys=True)
+    return hashlib.sha256(content.encode()).hexdigest()[:12]
+
+
+def _list_patches(owner: RetiredOwner, tree: Trees, commit: str) -> Iterator[str]:
+    """Yield the patches of its parent's kustomizations that name an owner."""
+    named = re.compile(rf"name\W+{re.escape(owner.name)}(?![\w.-])")
+    for file in owner.kustomizations:
+        written = mapping(next(iter(_read_documents(tree, commit, file)), {}))
+        for entry in (entry for name in _PATCH_FIELDS for entry in sequence(written.get(name))):
+            path = text(entry) or text(at(entry, "path"))
+            place = posixpath.normpath(posixpath.join(file, "..", path))
+            documents = _read_documents(tree, commit, place) if path and "\n" not in path else []
+            for part in (json.dumps([entry, value], sort_keys=True) for value in documents or [None]):
+                if owner.kind in part and named.search(part):
+                    yield part
+
+
+def _read_documents(tree: Trees, commit: str, file: str) -> list[Json]:
+    with suppress(Unreadable):
+        return [found.value for found in load(tree.read(commit, file) or b"", Limits())]
+    return []
 
 
 def warn_of_retired_owners(tree: Trees, commit: str, passed_on: Collection[ObjectKey]) -> Iterator[Problem]:
@@ -117,7 +149,7 @@ def warn_of_retired_owners(tree: Trees, commit: str, passed_on: Collection[Objec
     for owner in record.owners:
         title = f"{owner.kind} {owner.name}"
         declared = read_declared(owner, tree, commit)
-        digest = compute_digest(declared, is_rendered=owner.rendered)
+        digest = compute_digest(owner, declared, tree, commit)
         is_passed_on = any(
             (key.kind, key.namespace, key.name) == (owner.kind, owner.namespace, owner.name)
             for key in passed_on

@@ -152,15 +152,26 @@ class Retirer:
             declaration=title_of(declared.value),
             rendered=is_rendered,
             patch=patch,
+            kustomizations=self._list_kustomizations(owner, declared.file),
         )
-        written = read_declared(entry, self._files.with_files(self._edits.files).tree, self._files.commit)
-        entry = replace(entry, digest=compute_digest(written, is_rendered=is_rendered))
+        tree, commit = self._files.with_files(self._edits.files).tree, self._files.commit
+        entry = replace(entry, digest=compute_digest(entry, read_declared(entry, tree, commit), tree, commit))
         self._record = replace(self._record, owners=(*self._record.owners, entry))
         self._result.retired.append(name)
         if others:
             self._result.warnings.append(
                 f"only {name} created {first_few(others)}. Create that too when you rebuild the cluster"
             )
+
+    def _list_kustomizations(self, owner: OldOwner, file: str) -> tuple[str, ...]:
+        builder = self._builder
+        targets = self._declarations.list_targets(owner.parent) if owner.parent else ()
+        folders = {path for target in targets for path in (target.folder, *target.inputs)}
+        return tuple(
+            builder.kustomization_file(folder)
+            for folder in sorted(folders & builder.kustomizations.keys() - self._read_by_pipeline)
+            if file in builder.list_inputs([folder])
+        )
 
     def _change(self, declared: Built, wanted: Object) -> None:
         name = name_of(declared.value, "")

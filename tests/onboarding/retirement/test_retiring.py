@@ -246,6 +246,21 @@ def test_edit_of_a_retired_owner_gets_a_warning(repository, edit, warning):
     assert [warning in message for message in repository.list_warnings()] == ([True] if warning else [])
 
 
+@pytest.mark.parametrize(("name", "count"), [("chat", 1), ("chat-ui", 0)])
+@pytest.mark.parametrize("is_inline", [False, True])
+def test_new_patch_for_a_retired_owner_gets_a_warning(repository, name, count, is_inline):
+    chat, file = flux("chat", "specs"), "cluster/kustomization.yaml"
+    repository.write({file: listing("chat.yaml"), "cluster/chat.yaml": chat, "specs/chat.yaml": SERVER})
+    repository.retire(chat, applying(flux("root", "cluster"), chat))
+    assert not repository.list_warnings()
+
+    patch = flux(name, "elsewhere")
+    entry = {"patch": yaml.safe_dump(patch)} if is_inline else {"path": "patch.yaml"}
+    repository.write({file: repository.read(file) | {"patches": [entry]}, "cluster/patch.yaml": patch})
+
+    assert ["reaches no cluster" in message for message in repository.list_warnings()] == [True] * count
+
+
 @pytest.mark.parametrize(("path", "added"), [("apps", ["rollouts-bootstrap"]), ("./specs", [])])
 def test_output_is_bootstrapped_once_nothing_else_syncs_the_source(repository, path, added):
     root, apps = flux("root", "cluster"), flux("apps", path)
