@@ -551,7 +551,9 @@ class _Planner:
             for key in unproposed
         }
         self._check_gate_options(pipeline, keeps_policies=len(options) < len(source.specs))
-        placement = place_policies(files, pipeline, {key: source.specs.file(key) for key in options})
+        spec_files = {key: source.specs.file(key) for key in options}
+        is_shared = self.graph is not None and any(map(self.graph._has_several_roots, spec_files.values()))
+        placement = place_policies(files, pipeline, spec_files, _is_shared=is_shared)
         chosen = choose_policies(files, pipeline, cluster, placement, options)
         declined = [key for key in servers if not chosen[key][0].needs_policy]
         for key in declined:

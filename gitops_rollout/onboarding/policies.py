@@ -62,13 +62,19 @@ class Placement:
 
 
 def place_policies(
-    files: SourceFiles, pipeline: Pipeline, spec_files: Mapping[WorkloadKey, str]
+    files: SourceFiles, pipeline: Pipeline, spec_files: Mapping[WorkloadKey, str], *, _is_shared: bool = False
 ) -> Placement:
-    """Put a policy beside a plain spec. For a kustomize build use a new folder, so that no file changes."""
+    """Put a policy beside a plain spec. For a kustomize build use a new folder, so that no file changes.
+
+    So does a folder that another cluster syncs (`_is_shared`), where the policy's kind would stop that sync.
+    """
     discovered = Survey(files, pipeline, pipeline.source.paths).discovered
     plain = {file.path for file in discovered.files}
     overlays = [path for path in pipeline.source.paths if contains(OVERLAY_FOLDER, path)]
     unbuilt = [path for path in pipeline.source.paths if path not in (*discovered.kustomizations, *overlays)]
+    if _is_shared:
+        plain = {file for file in plain if contains(OVERLAY_FOLDER, file)}
+        unbuilt = [path for path in unbuilt if contains(POLICY_FOLDER, path)]
     overlay_of = {
         file: overlay
         for overlay in overlays

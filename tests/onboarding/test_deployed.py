@@ -477,6 +477,19 @@ def test_patch_leaves_the_server_in_a_base_that_another_cluster_builds(user, pre
     assert build("apps/staging") == build("apps/production")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("clusters", "folder"), [(["a"], "apps/chat"), (["a", "b"], "rollout-policies")])
+def test_policy_stays_out_of_a_folder_that_another_cluster_syncs(user, clusters, folder):
+    files = {"base/kustomization.yaml": "resources: [chat.yaml]", "base/chat.yaml": flux("chat", "apps/chat")}
+    for name in clusters:
+        files[f"clusters/{name}/root.yaml"] = flux("root", f"clusters/{name}")
+        files[f"clusters/{name}/kustomization.yaml"] = "resources: [root.yaml, ../../base]"
+    user.has(files | {"apps/chat/all.yaml": server()})
+    user.init("--commit")
+    assert user.git("ls-files", "*-rollout.yaml", ":!gitops-*").split() == [f"{folder}/chat-rollout.yaml"]
+    assert len(publish(user)) == 1
+
+
 def local_release():
     chart = {"chart": "./charts/llm", "sourceRef": {"kind": "GitRepository", "name": "git"}}
     spec = {"chart": {"spec": chart}, "releaseName": "coder"}

@@ -141,6 +141,14 @@ class SyncGraph:
         counts = Counter(map(title_of, syncers.values()))
         return [syncer for syncer in syncers.values() if counts[title_of(syncer)] == 1]
 
+    def _has_several_roots(self, file: str) -> bool:
+        """Return whether a file is deployed from more than one root, and so by several clusters."""
+        appliers = [target for target in self.targets if file in target.inputs]
+        # An identical child of a second root is no target of its own.
+        declaring = {parent.file for target in appliers for parent in target.lineage}
+        appliers += [target for target in self.targets if not declaring.isdisjoint(target.inputs)]
+        return len({target.lineage[-1].file for target in appliers} - {""}) > 1
+
     def find_disabled(self, path: str) -> Target | None:
         """Return a target that would deploy a file or folder, if its sync object were applied."""
         files = {target.file for target in self.targets}
