@@ -116,6 +116,7 @@ def upgrade_during_rollout(version, guide, team, tmp_path):
     checkout = unpack_release(RELEASES[version], tmp_path / "release")
     guide.stand_in("gitops-rollout", f'PYTHONPATH={checkout} exec {sys.executable} -m gitops_rollout "$@"')
     assert version in guide.shell("gitops-rollout --version")
+    guide.replace("--take --push", "--take")  # that release has no such option
     old_owner = team.sync_folder("models", "models")
     team.until(lambda: team.call() == {"1"})
     stable = team.pods()
