@@ -110,8 +110,11 @@ class _AppJwt:
         now = int(self.clock())
         claims = {"iat": now - 60, "exp": now + 540, "iss": self.app.id}  # allow for clock skew
         try:
-            return jwt.encode(claims, Path(self.app.key_file).read_bytes(), algorithm="RS256")
-        except (OSError, ValueError, jwt.PyJWTError):
+            # PyJWT 2.16 deprecates a raw key, and all supported versions take a JWK.
+            rs256 = jwt.get_algorithm_by_name("RS256")
+            key = rs256.to_jwk(rs256.prepare_key(Path(self.app.key_file).read_bytes()), as_dict=True)
+            return jwt.encode(claims, jwt.PyJWK(key, "RS256"), algorithm="RS256")
+        except (OSError, ValueError, AttributeError, jwt.PyJWTError):  # a public key cannot sign
             raise CredentialsRefused(f"{self.app.key_file} holds no private key of an App (PEM)") from None
 
 

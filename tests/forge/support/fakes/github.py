@@ -142,7 +142,8 @@ class FakeGitHub:
         assert headers.get("X-GitHub-Api-Version") == "2022-11-28"
         token = headers.get("Authorization", "").removeprefix("Bearer ")
         if token.count(".") == 2 and self.app_key is not None:
-            self.claims.append(jwt.decode(token, self.app_key, ["RS256"], options=_SKIP_TIME_CHECKS))
+            key = jwt.PyJWK(jwt.get_algorithm_by_name("RS256").to_jwk(self.app_key, as_dict=True), "RS256")
+            self.claims.append(jwt.decode(token, key, ["RS256"], options=_SKIP_TIME_CHECKS))
             return "an App"
         return self.tokens.get(token, "")
 
