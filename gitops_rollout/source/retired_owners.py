@@ -21,13 +21,12 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Trees
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import title_of
+from gitops_rollout.source.sync_overlays import _PATCH_FIELDS, title_of
 
 RECORD_FILE = ".retired-owners"
 SKIP_RECONCILE = "argocd.argoproj.io/skip-reconcile"
 _HEADER = "# Written by `gitops-rollout adopt --take`. `gitops-rollout give-back` reverses these changes.\n"
 _WITHOUT_EFFECT = ("suspend", "interval", "retryInterval", "timeout", "info", "revisionHistoryLimit")
-_PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _NOT_RENDERED = (
     *("project", "destination.server", "destination.name", "ignoreDifferences", "syncPolicy.syncOptions"),
     *("serviceAccountName", "kubeConfig", "dependsOn", "driftDetection"),

@@ -16,6 +16,7 @@ REPLACES = "gitops-rollout.io/replaces"
 """The annotation of an overlay that names its sync object, as KIND/NAME."""
 _ONLY_RELEASES = "gitops-rollout.io/only-releases"
 """The annotation of an overlay whose other objects are still applied by its sync object."""
+_PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _COMMON_FIELDS = ("patches", "namePrefix", "nameSuffix")
 _IMAGE = re.compile(
     r"(?:(?P<name>[^=]*)=)?(?P<newName>.*?)(?::(?P<newTag>[^/@]*))?(?:@(?P<digest>.*))?", re.DOTALL

@@ -294,14 +294,18 @@ def _read_published(output: Output) -> dict[ObjectName, Object]:
     }
 
 
+def _kubectl_for(cluster: ClusterSettings | None) -> str:
+    """Return the start of a printed kubectl command that reaches this cluster."""
+    settings = cluster or ClusterSettings()
+    options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
+    return shlex.join(["kubectl", *(f"{name}={value}" for name, value in options.items() if value)])
+
+
 def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline, retirement: RetirementResult) -> str:
-    central = where.pipeline.separate_sync_cluster or ClusterSettings()
-    options = {"--kubeconfig": central.kubeconfig, "--context": central.context}
-    kubectl = shlex.join(["kubectl", *(f"{name}={value}" for name, value in options.items() if value)])
     step = describe_next_step(
         owner,
         is_safe_to_remove=survey.is_safe_to_remove(owner),
-        kubectl=kubectl,
+        kubectl=_kubectl_for(where.pipeline.separate_sync_cluster),
         is_retired=retirement.is_retired(owner.name),
     )
     return complete_text(step, where.cli_options)

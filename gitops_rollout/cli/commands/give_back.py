@@ -17,7 +17,12 @@ import typer
 
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.cli.commands.adopt import _open_editor, _open_sync_editor, _published_objects
+from gitops_rollout.cli.commands.adopt import (
+    _kubectl_for,
+    _open_editor,
+    _open_sync_editor,
+    _published_objects,
+)
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
@@ -246,11 +251,9 @@ class _Leaving:
 
 def _delete(cluster: ClusterSettings | None, names: Sequence[ObjectName]) -> str:
     """Return the command that deletes objects of one namespace."""
-    settings = cluster or ClusterSettings()
-    options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
-    kubectl = ["kubectl", *(f"{name}={value}" for name, value in options.items() if value)]
     resources = (f"{name.kind.lower()}.{name.group}".rstrip(".") + f"/{name.name}" for name in names)
-    return shlex.join([*kubectl, "delete", "--ignore-not-found", "-n", names[0].namespace, *resources])
+    arguments = ["delete", "--ignore-not-found", "-n", names[0].namespace, *resources]
+    return f"{_kubectl_for(cluster)} {shlex.join(arguments)}"
 
 
 def _list_stopped(survey: Survey) -> list[OldOwner]:

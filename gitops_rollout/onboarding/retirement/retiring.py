@@ -298,7 +298,8 @@ class Retirer:
                 if is_local and is_included and not is_read and not declarations.is_shared(target.folder):
                     listing = self._builder.kustomization_file(target.folder) if is_listed else ""
                     yield target.syncer, posixpath.join(target.folder, filename), listing
-        # Whoever applies the root by hand applies its whole file.
+        # The last resort is the file of the root sync object. In a new cluster, someone applies that file
+        # with kubectl, which also creates any object that is appended to it.
         root = self._tools.objects.get(lineage[-1], {})
         with suppress(NotRetired):
             declared = declarations.find(lineage[-1])

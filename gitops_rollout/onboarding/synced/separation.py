@@ -26,6 +26,7 @@ from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt, read_kustomization
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, _has_image, _has_target
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.sync_overlays import _PATCH_FIELDS
 
 _FOR_ALL_OBJECTS = (
     "namespace",
@@ -38,7 +39,6 @@ _FOR_ALL_OBJECTS = (
     "configurations",
     "transformers",
 )
-_PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 
 
 @dataclass
