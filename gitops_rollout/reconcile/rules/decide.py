@@ -1,7 +1,7 @@
 """Decide the next change of a published workload: the planner, and every safety rule around it."""
 
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 from functools import partial
 
 from gitops_rollout.errors import Refused
@@ -22,7 +22,7 @@ from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.service_discovery import follow_services
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
-from gitops_rollout.reconcile.rules.surroundings import Surroundings
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.reconcile.rules.uncounted_groups import guard_uncounted_groups
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.rollout.controller_profile import select_profile
@@ -32,64 +32,126 @@ from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.traffic.routing import published_route
 
 
+@dataclass(slots=True)
+class _Case:
+    """One workload, as the rule at `position` in `_PLAN_RULES` sees it."""
+
+    position: int
+    inputs: PlanInput
+    precomputed: Plan | None
+    """The planner's result for `inputs`, if it is known already."""
+    published: PublishedState
+    surroundings: Surroundings
+    location: WorkloadLocation
+    git: GitView
+    cluster: ClusterReader | None
+
+    def planned(self) -> Plan:
+        """Return the plan of the rules above this one."""
+        return self.plan(self.inputs, self.precomputed)
+
+    def plan(self, inputs: PlanInput, precomputed: Plan | None = None) -> Plan:
+        """Return the plan of the rules above this one for another input, such as one with a hold."""
+        above = replace(self, position=self.position - 1, inputs=inputs, precomputed=precomputed)
+        return _PLAN_RULES[above.position](above)
+
+
+def _run_planner(case: _Case) -> Plan:
+    if case.inputs.command is not None and (why := why_command_refused(case.inputs, case.published)):
+        raise Refused(f"{workload_ref(case.inputs.key)}: {why}")
+    environments = case.surroundings.earlier_environments
+    return environments.plan_workload(case.inputs, case.published, case.precomputed, case.git.source)
+
+
+def _hold_new_gate(case: _Case) -> Plan:
+    """Without a valid spec only new gates wait. `gate_timing` cannot tell them from the open ones."""
+    planned = case.planned()
+    unknown_policy = find_unknown_policy(case.inputs.desired, planned.state)
+    if hold := SOURCE_UNREADABLE if case.git.source.repository_error else unknown_policy:
+        open_gates = _list_open_gates(case.git, case.inputs)
+        return hold_gate_without_source(case.inputs.kind, planned, open_gates, hold)
+    return planned
+
+
+def _excuse_unread_crd(case: _Case) -> Plan:
+    if case.inputs.kind.kind not in case.surroundings.unread_crds:
+        return case.planned()
+    return excuse_known_problems(case.inputs.kind, case.planned(), case.published, case.inputs.now)
+
+
+_PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
+    # Run the planner, and hold a revision that an earlier pipeline has not cleared.
+    _run_planner,
+    # Tell an adopted object's pods from its successor's.
+    lambda c: select_adopted_pods(c.cluster, c.published, c.plan, c.inputs, c.precomputed),
+    # Record the Services that follow the revisions.
+    lambda c: follow_services(c.surroundings, c.published, c.plan, c.inputs, c.precomputed),
+    # Keep the fields of other objects that a revision still needs.
+    lambda c: defer_edits(c.git, c.plan, c.inputs, c.precomputed, before=c.published.file.state),
+    # Keep requests away from a route or pool until the gateway's policies apply to it.
+    lambda c: guard_policies(c.surroundings, c.published, c.plan, c.inputs, c.precomputed),
+    # Keep the pods of stable that nothing could replace.
+    lambda c: guard_stable(c.git, c.inputs, c.planned(), c.cluster, c.plan),
+    # Stop a serving pod only if its successor will get the room.
+    lambda c: guard_room(c.inputs, c.published.file.state, c.planned(), c.cluster, c.plan),
+    # Hold a routed step in place whose autoscaled groups no cluster shows.
+    lambda c: guard_uncounted_groups(c.inputs, c.planned(), c.cluster, c.plan),
+    # Hold the gate `replicas` until the count has another owner.
+    lambda c: guard_released_counts(c.inputs.key, c.planned(), c.cluster),
+    # Open no new gate while the source or the policy is unknown.
+    _hold_new_gate,
+    # Keep the records of the revisions that pods still run.
+    lambda c: keep_running_revisions(c.planned(), c.published, c.location, c.cluster),
+    # Only warn of a problem that the cluster's unread CRD may not have.
+    _excuse_unread_crd,
+)
+"""The rules that make a plan, in order. Each one judges the plan of the rules above it."""
+
+
 def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundings) -> RenderedPlan:
     """Return the workload's next state, gate and files. Raise Refused if its command cannot be carried out.
 
     A rule that stops a step adds a `Hold` to the input and plans again, so the planner alone decides which
     gates are exempt, such as those of an abort. If no rule objects, the planner runs once.
     """
-    key, git, cluster = inputs.key, surroundings.git, surroundings.cluster
-    source, gates = git.source, git.gates_of(key)
-    open_gates = partial(without_drafts, git.output.repository, gates)
+    key = inputs.key
+    git = surroundings.git
+    cluster = surroundings.cluster
+    open_gates = partial(_list_open_gates, git, inputs)
     location = WorkloadLocation(git.output.repository, git.output.root, key, inputs.kind)
-    if not inputs.source_commit:  # the source is unreadable, so the last recorded commit stays
-        inputs = replace(inputs, source_commit=published.file.state.accepted.commit)
 
-    # These rules change the planner's input.
-    kind = select_profile(inputs.kind, published, gates)
-    inputs, warnings = hold_for_profile(replace(inputs, kind=kind), published, cluster, open_gates)
-    inputs, rename_warnings = keep_former_names(inputs, published, source)
+    # If the source is unreadable, the last recorded commit stays.
+    source_commit = inputs.source_commit or published.file.state.accepted.commit
+    # Continue a rollout with the controller version that it began with.
+    kind = select_profile(inputs.kind, published, git.gates_of(key))
+    inputs = replace(inputs, source_commit=source_commit, kind=kind)
+    # Hold a rollout that this version cannot continue safely.
+    inputs, profile_warnings = hold_for_profile(inputs, published, cluster, open_gates)
+    # Postpone a restart that a kustomize rename would cause.
+    inputs, rename_warnings = keep_former_names(inputs, published, git.source)
+    # Start a route without requests if its policies apply late.
     inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
-    inputs, trial_plan = surroundings.observe(surroundings.earlier_environments.add_order(inputs, source))
+    # Add the verdicts of earlier pipelines, and the facts from the cluster and from metrics.
+    inputs, trial_plan = surroundings.observe(surroundings.earlier_environments.add_order(inputs, git.source))
 
-    def run_planner(inputs: PlanInput, precomputed: Plan | None = None) -> Plan:
-        if inputs.command is not None and (why := why_command_refused(inputs, published)):
-            raise Refused(f"{workload_ref(key)}: {why}")
-        return surroundings.earlier_environments.plan_workload(inputs, published, precomputed, source)
-
-    # These rules judge a plan.
-    plan_with_selector = partial(select_adopted_pods, cluster, published, run_planner)
-    plan_with_services = partial(follow_services, surroundings, published, plan_with_selector)
-    plan_with_edits = partial(defer_edits, git, plan_with_services, before=published.file.state)
-    plan_with_policies = partial(guard_policies, surroundings, published, plan_with_edits)
-    plan_with_senders = partial(_plan_with_senders, surroundings, plan_with_policies)
+    all_rules = _Case(len(_PLAN_RULES), inputs, trial_plan, published, surroundings, location, git, cluster)
 
     def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
-        planned = guard_room(
-            inputs, published.file.state, plan_with_senders(inputs, precomputed), cluster, plan_with_senders
-        )
-        planned = guard_uncounted_groups(inputs, planned, cluster, plan_with_senders)
-        planned = guard_released_counts(key, planned, cluster)
-        # Without a valid spec only new gates wait. `gate_timing` cannot tell them from the open ones.
-        unknown_policy = find_unknown_policy(inputs.desired, planned.state)
-        if unread := SOURCE_UNREADABLE if source.repository_error else unknown_policy:
-            planned = hold_gate_without_source(kind, planned, open_gates(), unread)
-        planned = keep_running_revisions(planned, published, location, cluster)
-        if kind.kind in surroundings.unread_crds:
-            planned = excuse_known_problems(kind, planned, published, inputs.now)
-        unversioned = note_unversioned_config(surroundings.pipeline, source, inputs, planned)
-        if notes := (*warnings, *unversioned, *rename_warnings):
+        planned = all_rules.plan(inputs, precomputed)
+        config_warnings = note_unversioned_config(surroundings.pipeline, git.source, inputs, planned)
+        if notes := (*profile_warnings, *config_warnings, *rename_warnings):
             planned = replace(planned, notes=(*planned.notes, *notes))
         return render_plan(kind, key, planned, published, (inputs.source_commit, inputs.now))
 
-    # The dry run judges the rendered objects.
     rendered = plan_and_render(inputs, trial_plan)
     judge = surroundings.judge_step
     if judge is None:
         return rendered
+    # Leave out a change without a gate that fails its dry run.
     if refused := refuse_controls(inputs, published.file, rendered, judge):
         inputs = refused
         rendered = plan_and_render(inputs)
+    # Hold a step that fails its dry run.
     rendered = hold_refused_step(
         rendered,
         published.file.files,
@@ -101,10 +163,5 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     return _retry_controls(rendered, inputs) if refused else rendered
 
 
-def _plan_with_senders(
-    surroundings: Surroundings,
-    replan: Callable[..., Plan],
-    inputs: PlanInput,
-    precomputed: Plan | None = None,
-) -> Plan:
-    return guard_stable(surroundings.git, inputs, replan(inputs, precomputed), surroundings.cluster, replan)
+def _list_open_gates(git: GitView, inputs: PlanInput) -> Mapping[str, str]:
+    return without_drafts(git.output.repository, git.gates_of(inputs.key))
