@@ -19,7 +19,6 @@ from math import lcm
 from random import Random
 from unittest.mock import patch
 
-from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.reconcile import publisher
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.actors.observer import observe_world
@@ -32,6 +31,7 @@ from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.needed_minutes import Need, Rounds
+from tests.simulate.support.needed_room import lacks_room
 from tests.simulate.support.random_policies import build_source, draw_policy, with_service_route
 
 FIRST_WIDE_SEED = 100_000
@@ -49,7 +49,7 @@ _NOT_COUNTED = (Excuse.AWAITS_MERGE, Excuse.HEADER_STEP, Excuse.SYNC_BEHIND, Exc
 """These waits do not depend on the workload's rounds. `capacity-is-kept` limits each of them."""
 _STARVATION = timedelta(hours=3)
 _UNWATCHED = timedelta(hours=8)
-"""After this long, a person aborts a Manual rollout whose pods are pending while capacity is missing."""
+"""A run fails if capacity is missing for this long while a Manual rollout's pods are pending."""
 _FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},{FAULT_GROUPS['nodes']}")
 _FLEET_FAULTS = Faults.parse(f"{FAULT_GROUPS['holds']},node-drains")
 """The faults of the further workloads. Those of the pool are drawn once."""
@@ -90,7 +90,9 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     shown = {name: name in ("gateway", "adopt", "releaseGroups") or value for name, value in policy.items()}
     member.summary = f"{name}: {kind}, {replicas} replicas, review {member.review_time}, {json.dumps(shown)}"
     member.summary += f", {resizing}" if resizing else ""
+    member.kind = kind
     member.is_resized = is_resized
+    member.new_replicas = resizing.get("new_replicas", replicas)
     member.rounds = Rounds(member.world.written_policy, replicas, load_minutes, 2 if kind == "graph" else 1)
     _draw_user_actions(rng, member, 3 * load_minutes + 20)
     member.is_aborted = False
@@ -258,7 +260,10 @@ def judge(member, fleet, outcome):
     outcome.totals["workloads updated"] += member.is_updated
     # Under `parking`, Kthena may never have recorded stable's revision. The status names the remedy.
     is_held = world.faults or observe_world(world).stable_history_lost or _is_refused(world.written_policy)
-    if not (member.has_ended or is_held or fleet.violations or _lacks_room(member)):
+    stranded = [] if fleet.violations else _list_stranded(fleet)
+    if member in stranded:
+        failures.append("capacity stays missing, and only a person's abort would restore it")
+    elif not (member.has_ended or is_held or fleet.violations or stranded or lacks_room(member, fleet)):
         failures.append(f"the rollout does not end: {member.simulation._unfinished()}")
     outcome.failures += [f"{member.key.name}: {failure}" for failure in failures]
 
@@ -268,37 +273,29 @@ def _is_refused(policy):
     return policy.proof == "Manual" and policy.replicas_from == "Cluster" and policy.gateway is not None
 
 
-def _lacks_room(member):
-    """Return whether its pods have no room, or its rollout is postponed or held for lack of room."""
-    world = member.world
-    hold = world.services[0].last_rendered.plan.hold
-    is_held = hold is not None and hold.kind is HoldKind.ROOM
-    return bool(world.scheduler.pending or world.snapshot.state.postponed or is_held)
-
-
 def _is_starved(fleet):
     """Return whether whole workloads have for hours only taken turns at a pool that is too small."""
     if fleet.pool.foreign_pods or fleet.now - fleet.loaded_at < _STARVATION:
         return False
     unfinished = [member for member in fleet.members if not member.has_ended]
-    if not unfinished or not all(map(_lacks_room, unfinished)):
+    if not unfinished or not all(lacks_room(member, fleet) for member in unfinished):
         return False
     return not any(
         member.world.meter.capacity < 1 or member.simulation.disruptions.events for member in fleet.members
     )
 
 
-def _watch(fleet):
-    """Act as the person whom Manual proof relies on, and return whether the run is over."""
-    is_short = any(member.world.meter.capacity < 1 for member in fleet.members)
-    if is_short and fleet.now - fleet.loaded_at > _UNWATCHED:
-        for member in fleet.members:
-            scheduler = member.world.scheduler
-            if scheduler.pending and not scheduler.takes_turns and not member.is_aborted:
-                member.is_aborted = True
-                abort = partial(member.simulation.actors._ordered, Command.ABORT)
-                member.simulation.disruptions.schedule(_MINUTE, "command", abort)
-    return fleet.violations or _is_starved(fleet)
+def _list_stranded(fleet):
+    """Return the Manual rollouts whose pods are pending while capacity is missing."""
+    if all(member.world.meter.capacity >= 1 for member in fleet.members):
+        return []
+    manual = [member for member in fleet.members if not member.world.scheduler.takes_turns]
+    return [member for member in manual if member.world.scheduler.pending]
+
+
+def _is_over(fleet):
+    is_stranded = fleet.now - fleet.loaded_at > _UNWATCHED and _list_stranded(fleet)
+    return fleet.violations or is_stranded or _is_starved(fleet)
 
 
 def run_seed(seed, *, trace=False):
@@ -308,7 +305,7 @@ def run_seed(seed, *, trace=False):
     with patch.object(publisher, "offered_impact", lambda *_: None):
         fleet = draw_fleet(seed)
         spare = fleet.pool.free
-        fleet.run(_HOURS, until=partial(_watch, fleet))
+        fleet.run(_HOURS, until=partial(_is_over, fleet))
     for member in fleet.members:
         judge(member, fleet, outcome)
     outcome.totals["CPU seconds"] = time.process_time() - started

@@ -5,23 +5,27 @@ from dataclasses import fields, replace
 from datetime import timedelta
 from itertools import groupby
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 import yaml
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
+from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.shortfall import judge_shortfall
 from gitops_rollout.simulate.source import AFTER, THIRD
 from tests.drawn import LONG, SEED
+from tests.simulate import outage_goal
 from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
 from tests.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS, NEW_GRAPH
-from tests.simulate.support.pinned_seeds import FOUND_FAULTS
+from tests.simulate.support.pinned_seeds import FOUND_FAULTS, OPEN_FAULTS
 from tests.simulate.support.policies import ROUTED
 from tests.simulate.support.random_policies import NOT_DRAWN, build_source, draw_policy
 
@@ -369,8 +373,7 @@ def test_stables_last_replica_serves_again_if_a_pending_pod_holds_its_stop_under
     assert (fleet.violations, member.is_updated) == ([], True)
 
 
-def test_a_pause_that_the_controller_has_overtaken_restarts_no_replica():
-    """The pause is not synced in time, so the outsider gets a GPU for its hour, as under `kubectl apply`."""
+def queue_an_outsider_while_the_sync_stalls():
     fleet = Fleet([build_source("chat", "serving", 4, {"proof": "Cluster", "steps": ["100%"]})], GpuPool(0))
     (member,) = fleet.members
     fleet.run(hours=0.3)
@@ -378,12 +381,23 @@ def test_a_pause_that_the_controller_has_overtaken_restarts_no_replica():
         agent.stall(fleet.now + 45 * MINUTE)
     fleet.pool.queue_foreign_pod(fleet.now, HOUR)
     fleet.run(hours=8)
+    return fleet, member
+
+
+def test_a_pause_that_the_controller_has_overtaken_restarts_no_replica():
+    fleet, member = queue_an_outsider_while_the_sync_stalls()
     partitions = (
         snapshot.state.published.partition for snapshot in member.snapshots if snapshot.state.candidate
     )
     assert [partition for partition, _ in groupby(partitions)] == [0, 3, 2, 1, 0]
     assert (member.is_updated, member.world.meter.model_loads, member.world.meter.lowest) == (True, 4, 0.75)
-    assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
+    assert [name for _, _, name, _ in fleet.violations if name != "capacity-is-kept"] == []
+
+
+@pytest.mark.xfail(strict=True, reason="the controller goes on with the step until the pause is synced")
+def test_a_step_in_place_frees_no_gpu_for_an_outsider_while_the_sync_stalls():
+    fleet, _ = queue_an_outsider_while_the_sync_stalls()
+    assert fleet.violations == []
 
 
 def start_routed_in_place(replicas, **fields):
@@ -458,6 +472,55 @@ def test_every_policy_field_is_drawn_or_listed_with_a_reason():
 DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
 
 
-@pytest.mark.parametrize("seed", sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values()}))
+def mark_if_open(seed):
+    faults = [fault for fault, pinned in OPEN_FAULTS.items() if pinned == seed]
+    marks = [pytest.mark.xfail(strict=True, raises=AssertionError, reason=fault) for fault in faults]
+    return pytest.param(seed, marks=marks)
+
+
+SEEDS = sorted({*DRAWN_SEEDS, *FOUND_FAULTS.values(), *OPEN_FAULTS.values()})
+
+
+@pytest.mark.parametrize("seed", [*map(mark_if_open, SEEDS)])
 def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []
+
+
+def judge_only(monkeypatch, policy, spare_gpus, disturb=lambda _fleet: None):
+    """Return the failures of a run of two replicas under this policy."""
+    monkeypatch.setattr(outage_goal, "draw_policy", lambda *_: policy)
+    monkeypatch.setattr(outage_goal, "_draw_user_actions", lambda *_: None)
+    pool = GpuPool(spare_gpus)
+    rng = SimpleNamespace(choice=lambda options: 2 if 2 in options else options[0], getrandbits=int)
+    fleet = Fleet((), pool, [outage_goal.draw_member(rng, "chat", pool, Faults(), 5, seed=0)])
+    disturb(fleet)
+    monkeypatch.setattr(outage_goal, "draw_fleet", lambda _seed: fleet)
+    return run_seed(0).failures
+
+
+@pytest.mark.parametrize(
+    ("capacity", "spare_gpus", "has_room"),
+    [
+        ({"maxSurge": 1}, 0, False),
+        ({"maxSurge": 1}, 1, True),
+        ({"maxSurge": 0, "maxUnavailable": 1}, 0, True),
+    ],
+)
+def test_an_endless_hold_for_room_fails_if_the_pool_has_room(monkeypatch, capacity, spare_gpus, has_room):
+    monkeypatch.setattr(
+        Fleet, "_assign_turns", lambda fleet, _: {fleet.members[0].key: Hold(HoldKind.ROOM, "room")}
+    )
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "capacity": capacity}
+    failures = judge_only(monkeypatch, policy, spare_gpus)
+    assert ["does not end" in failure for failure in failures] == [True] * has_room
+
+
+def test_capacity_that_only_an_abort_would_restore_fails_the_run(monkeypatch):
+    def lose_the_freed_gpu(fleet):
+        fleet.run(hours=1, until=lambda: fleet.members[0].world.scheduler.pending)
+        fleet.pool.free -= 1
+
+    policy = {"proof": "Manual", "strategy": "Parallel", "renames": "Accepted", "steps": ["50%", "100%"]}
+    policy["capacity"] = {"maxSurge": 0, "maxUnavailable": 1}
+    (failure,) = judge_only(monkeypatch, policy, 0, lose_the_freed_gpu)
+    assert "only a person's abort" in failure

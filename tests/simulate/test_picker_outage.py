@@ -10,11 +10,8 @@ from tests.simulate.support.pickers import STRATEGIES, example
 pytestmark = pytest.mark.slow
 
 
-@STRATEGIES
-@pytest.mark.parametrize(
-    ("weight", "gateway"), [(10, "istio"), (50, "agentgateway"), (100, "istio"), (100, "agentgateway")]
-)
-def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight, gateway):
+def fail_picker(monkeypatch, strategy, weight, gateway):
+    """Return the violations, and for how long the candidate kept traffic after its picker had failed."""
     simulation = prepare_simulation(example(strategy, gateway), Faults.parse("none"))
     failed, running = {}, ApiView._render_picker_slices
 
@@ -33,9 +30,24 @@ def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight, gateway):
             break
     assert [state.rejected.revision] == [*failed]
     assert snapshot.traffic_split.revisions == {state.stable}
-    # Stable has shrunk by then. Overloading it is better than failing every request.
-    overload = ["components-cover-traffic-share"] if "Parallel" in strategy and weight == 100 else []
-    # In place, the replica behind the broken picker is idle until the progress deadline rejects it.
-    idle = ["capacity-is-kept"] if "Parallel" not in strategy and weight == 10 else []
-    assert [violation.invariant.id for violation in simulation.world.violations] == overload + idle
+    return [violation.invariant.id for violation in simulation.world.violations], seconds_with_traffic
+
+
+@STRATEGIES
+@pytest.mark.parametrize(
+    ("weight", "gateway"), [(10, "istio"), (50, "agentgateway"), (100, "istio"), (100, "agentgateway")]
+)
+def test_the_rollout_returns_to_stable(monkeypatch, strategy, weight, gateway):
+    violated, seconds_with_traffic = fail_picker(monkeypatch, strategy, weight, gateway)
     assert seconds_with_traffic < 180
+    if "Parallel" in strategy:
+        # Stable has shrunk by then. Overloading it is better than failing every request.
+        assert violated in ([], ["components-cover-traffic-share"] * (weight == 100))
+    else:
+        assert violated in ([], ["capacity-is-kept"] * (weight == 10))  # see the next test
+
+
+@pytest.mark.xfail(strict=True, reason="the replica is idle until the progress deadline rejects it")
+def test_a_replica_in_place_does_not_idle_behind_a_broken_picker(monkeypatch):
+    violated, _ = fail_picker(monkeypatch, "InPlace", 10, "istio")
+    assert violated == []

@@ -264,23 +264,24 @@ def test_invariants_hold_while_the_load_changes(name, seed):
     assert [(found.invariant.id, found.description) for found in violations] == []
 
 
-def test_a_rollout_waits_while_the_load_takes_the_spare_gpus_and_then_finishes():
-    simulation = run_under_changing_load(*OVERLOADED)
+def wait_through_a_peak():
+    """Return a run in which the planners want more workers than the cluster has GPUs, which is five."""
+    source, spare_gpus = SOURCES[OVERLOADED[0]]()
+    faults = Faults.parse("scaler,orders,lag,skip")
+    simulation = prepare_simulation(source, faults, OVERLOADED[1], spare_gpus=spare_gpus)
+    simulation.judge_end = lambda: None  # the run goes on
+    list(simulation.snapshots())
     world = simulation.world
-    waiting = world.violations.pop()
-    assert world.ledger.load > 5, "the cluster has GPUs for five replicas"
-    assert (waiting.invariant.id, world.violations) == ("rollout-ends", [])
-    assert "waits for room" in waiting.description
+    assert (world.ledger.load > 5, world.snapshot.state.lacks_room, world.violations) == (True, True, [])
+    return simulation
 
-    candidate = world.snapshot.state.candidate
-    # Stable needs four workers for 80% of this load, and the candidate has the fifth. None may stop.
-    simulation.unfinished_reason = ""
-    world.set_load(4)
-    list(simulation._calm())
-    assert (world.scheduler.pool.free, world.meter.capacity) == (0, 1)
-    assert (world.snapshot.state.lacks_room, world.violations) == (True, [])
 
-    simulation.unfinished_reason = ""
-    world.set_load(3)
+@pytest.mark.parametrize(
+    "load", [3, pytest.param(4, marks=pytest.mark.xfail(strict=True, reason="the total stays one too high"))]
+)
+def test_a_rollout_that_waited_through_a_peak_finishes_after_it(load):
+    simulation = wait_through_a_peak()
+    candidate = simulation.world.snapshot.state.candidate
+    simulation.world.set_load(load)
     list(simulation._calm())
     assert_ends_on(simulation, candidate)

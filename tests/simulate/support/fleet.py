@@ -39,6 +39,8 @@ class Member:
         self.contender = None
         self.review_time = timedelta()
         """How long a gate is reviewed, from when it first opens."""
+        self.peak_surplus = 0
+        """The most GPUs beyond the workload's size that its pods have asked the scheduler for."""
         self._opened_at = {}
         self._merge = self.simulation.actors.merge
         self.simulation.actors.merge = self._merge_after_review
@@ -116,6 +118,9 @@ class Member:
         snapshots = list(self.simulation.take_turns(self.liveness))
         vars(self.world.services[0]).pop("_decide", None)
         self.snapshots += snapshots
+        scheduler = self.world.scheduler
+        pending = sum(replica.gpus for replica in scheduler.pending.values())
+        self.peak_surplus = max(self.peak_surplus, scheduler.surplus + pending)
         self._is_idle = is_planning and not snapshots
         return snapshots
 

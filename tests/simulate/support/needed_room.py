@@ -1,0 +1,43 @@
+"""Whether the simulated pool has room for a rollout, worked out from its pods and its policy."""
+
+from dataclasses import replace
+from math import ceil
+
+from gitops_rollout.api.policy.strategy import is_parallel
+
+
+def lacks_room(member, fleet):
+    """Return whether its next round would not fit, even if the pipeline's other rollouts gave way."""
+    scheduler = member.world.scheduler
+    if any(replica.fits_no_node for replica in scheduler.pending.values()):
+        return True
+    if fleet.pool.node_delay is not None:
+        return False
+    others = [other for other in fleet.members if other is not member]
+    yielding = [other for other in others if scheduler.takes_turns and _must_give_way(other)]
+    outsiders = tuple(other.world.scheduler for other in others if other not in yielding)
+    lent = sum(max(0, other.world.scheduler.surplus) for other in yielding)
+    freed, started = _find_round(member)
+    pool = replace(fleet.pool, free=fleet.pool.free + lent + scheduler.surplus + freed, schedulers=outsiders)
+    return pool.free_for(fleet.now) < max(started, freed + member.peak_surplus)
+
+
+def _must_give_way(member):
+    """A rollout under Manual proof takes no turns, and a failed check may hold one for good."""
+    return member.world.scheduler.takes_turns and not member.has_ended and not member.world.faults
+
+
+def _find_round(member):
+    """Return the GPUs that the policy's smallest round frees first, and those that its new pods need."""
+    rounds = member.rounds
+    size = member.world.scheduler.size
+    old = size // rounds.replicas
+    new = size // member.new_replicas
+    is_in_place = not is_parallel(rounds.policy.strategy)
+    if is_in_place and member.kind == "graph":
+        return 0, new  # Dynamo's operator surges
+    freed = old if rounds.missing else 0
+    started = max(1, ceil(freed / new)) * new
+    if is_in_place:
+        started = max(started, freed + (member.new_replicas - rounds.replicas) * new)
+    return freed, started
