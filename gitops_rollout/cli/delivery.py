@@ -5,6 +5,9 @@ output branch. For an abort, that is an urgent pass, which leaves all other work
 not push there, the command is posted as a `/rollout` comment on the workload's pull request, and this process
 waits for the running service to reply.
 
+A pass that cannot count stable's ready pods only records an abort. This process then waits for the service's
+next commit, and carries out the abort itself if none comes. Any later pass does so if this process is killed.
+
 Only the service's own account maintains pull requests. With any other token, a command pushes the output
 branch or writes one comment, and nothing else.
 """
@@ -30,6 +33,7 @@ from gitops_rollout.errors import (
     NotSigned,
     Refused,
     RemoteUnavailable,
+    RolloutError,
 )
 from gitops_rollout.forge.commands.client import SentCommand, find_reply, send_command
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
@@ -38,14 +42,22 @@ from gitops_rollout.gates.metadata import gate_of
 from gitops_rollout.git.branch_only import BranchOnly
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.net.progress import report_progress
+from gitops_rollout.output.lineage import Lineage
+from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.pipeline.connections import connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.wiring import Commands
 from gitops_rollout.ports import Forge
 from gitops_rollout.reconcile.urgent import stops_rollouts
-from gitops_rollout.report.command_result import CommandResult, command_result, is_deferred
+from gitops_rollout.report.command_result import (
+    CommandResult,
+    _served_abort_result,
+    command_result,
+    is_deferred,
+)
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.model import State
 
 FORGE_ERRORS = (ForgeUnavailable, ForgeRefused, CredentialsRefused)
 _CANNOT_PUBLISH = (BranchProtected, NotSigned, CredentialsRefused, RemoteUnavailable, CloneDamaged)
@@ -54,6 +66,10 @@ _WITHOUT_COMMENT = (CommandKind.CHECK, CommandKind.IMPORT)
 """Commands that have no `/rollout` form."""
 _POLL_SECONDS = 2.0
 _APPLY_TRIES = 3
+_PASS_SECONDS = 10
+"""The time that a service gets for the pass that begins a recorded abort."""
+_MAX_ABORT_DELAY = 60
+"""The most seconds that a recorded abort waits, however rarely the service polls."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +94,7 @@ class Delivery:
     together: bool = False
     """Whether the command applies to every workload of the gate group."""
     timeout: int = 120
-    """Seconds to wait for the service to reply to a comment."""
+    """The most seconds to wait for an answer of the service."""
     verbose: bool = False
     """Whether to print the whole pass after the command's result."""
 
@@ -118,8 +134,10 @@ class Delivery:
         """
         can_send = self.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
         self.cache.is_urgent = stops_rollouts({self.target.key: command})
+        first = replace(command, _may_wait=self.cache.is_urgent and self.pipeline.observes)
         try:
-            outcome = self.cache.run(lambda runner: self.publish(runner, command))
+            outcome = self.cache.run(lambda runner: self.publish(runner, first))
+            outcome = self._finish_recorded_aborts(outcome, command)
         except _CANNOT_PUBLISH as error:
             # The service has the same credentials and the same remote, so it would fail in the same way.
             hopeless = self.is_service and isinstance(error, BranchProtected | RemoteUnavailable)
@@ -131,6 +149,63 @@ class Delivery:
             # Repeating an abort is harmless, and the service has the cluster access that a user may lack.
             return replace(self.send_as_comment(command, unapplied.message), report=outcome.report)
         return outcome
+
+    def _finish_recorded_aborts(self, outcome: CommandOutcome, command: Command) -> CommandOutcome:
+        """Wait for the service to begin each abort that the pass has only recorded, or else begin it here."""
+        settings = self.target.selected_pipeline.settings
+        seconds = min(self.timeout, _MAX_ABORT_DELAY, settings.interval + settings.jitter + _PASS_SECONDS)
+        deadline = time.monotonic() + seconds
+        report = outcome.report
+        states = {workload.key: workload.state for workload in report.workloads} if report else {}
+        results = list(outcome.results)
+        for index, result in enumerate(outcome.results):
+            key = result.key or self.target.key
+            recorded = states.get(key)
+            if recorded is None or not recorded._has_recorded_abort:
+                continue
+            report_progress(f"the abort is recorded; waiting {format_duration(seconds)} for the service")
+            served = self._await_abort(key, recorded, deadline)
+            if served is None:
+                try:
+                    report, results[index] = self._abort_without_service(key, command, seconds)
+                    continue
+                except Refused:  # the service may have won the race
+                    if (served := self._await_abort(key, recorded, deadline)) is None:
+                        raise
+            report = None  # it is outdated
+            if result.took_effect:  # otherwise it says that applying cannot be confirmed
+                results[index] = _served_abort_result(key, command, served)
+        return replace(outcome, results=results, report=report)
+
+    def _await_abort(self, key: WorkloadKey, recorded: State, deadline: float) -> State | None:
+        """Return the state after another process has ended the attempt; None at the deadline."""
+        # The cache is released between two reads, because the service may share it.
+        cache = replace(self.cache, plans=False, warnings=[])
+        while True:
+            with suppress(RolloutError):
+                state = cache.run(lambda runner: _read_state(runner, key))
+                if state is not None and state.attempt > recorded.attempt:
+                    return state
+            if (seconds_left := deadline - time.monotonic()) <= 0:
+                return None
+            time.sleep(min(_POLL_SECONDS, seconds_left))
+
+    def _abort_without_service(
+        self, key: WorkloadKey, command: Command, waited: int
+    ) -> tuple[Report, CommandResult]:
+        abort = Command(CommandKind.ABORT, reason=command.reason, by=command.by)
+        try:
+            report = self.cache.run(lambda runner: self.run_pass(runner, {key: abort}))
+        except RolloutError as error:
+            error.add_note("the abort is recorded, but no traffic has moved; the next pass carries it out")
+            raise
+        result = command_result(report, key, command, self.pipeline.output.root)
+        warning = (
+            f"No service answered within {format_duration(waited)}, so the command went ahead without "
+            "seeing stable's pods. Check that they are ready, and that the service runs."
+        )
+        message = f"{result.message}. {warning}"
+        return report, replace(result, message=message, headline=f"{result.headline}\n{warning}")
 
     def publish(self, runner: PipelineRunner, command: Command) -> CommandOutcome:
         """Run a pass that carries out the command."""
@@ -224,6 +299,16 @@ def run_user_pass(runner: PipelineRunner, commands: Commands) -> Report:
     if runner.pipeline.forge is None:
         return runner.reconcile_and_apply(datetime.now(UTC), commands)
     return _without_gates(_as_user(runner).reconcile_and_apply(datetime.now(UTC), commands))
+
+
+def _read_state(runner: PipelineRunner, key: WorkloadKey) -> State | None:
+    """Read a workload's state from the output branch alone."""
+    output = runner.pipeline.output
+    refs = runner.output.refs(f"refs/heads/{output.branch}")
+    runner.output.fetch(refs)
+    location = WorkloadLocation(runner.output, output.root, key, runner.kinds[key.kind])
+    states = Lineage(location, next(iter(refs.values()), None)).states()
+    return next((state for _, state in states), None)
 
 
 def _as_user(runner: PipelineRunner) -> PipelineRunner:

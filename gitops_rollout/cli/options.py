@@ -196,7 +196,7 @@ ConfigMapsOption = Annotated[
 Reason = Annotated[
     str, typer.Option("--reason", metavar="TEXT", help="Reason to record in the commit message")
 ]
-_TIMEOUT_HELP = "How long to wait for the service's reply, if the command is sent as a comment"
+_TIMEOUT_HELP = "How long to wait for the service, if the command needs its answer"
 AnswerTimeout = Annotated[str, typer.Option("--timeout", metavar="DURATION", help=_TIMEOUT_HELP)]
 Together = Annotated[
     bool,

@@ -32,7 +32,8 @@ class AttemptRecord:
     @property
     def rejection(self) -> Rejected | None:
         """Return the failure or the abort that ended it."""
-        rejected = self.after.rejected if self.after is not None else None
+        ended = self.last if self.last._has_recorded_abort else self.after
+        rejected = ended.rejected if ended is not None else None
         if rejected is None or rejected.revision != self.revision or rejected.why == "declined":
             return None
         return rejected
@@ -54,6 +55,8 @@ def _group_attempts(lineage: Lineage, entries: Iterable[tuple[str, State]]) -> I
             record = AttemptRecord(revision, first, last)
             if following is not None:
                 commit, after = following
+                # The command's trailers are on the commit that recorded the abort.
+                commit = next((each for each, state in reversed(streak) if state._has_recorded_abort), commit)
                 message = lineage.location.repository.info(commit).message
                 trailers = read_trailers(message, lineage.location.key)
                 record = replace(

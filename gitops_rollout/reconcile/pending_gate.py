@@ -162,7 +162,7 @@ class PendingGate:
         # Find the commit that began the rollback: the first that abandoned the candidate, or else the first
         # with the current `held`, which is the target of a `rollback` command.
         began = lineage.first_of_streak(
-            is_abandoning_candidate
+            (lambda earlier: is_abandoning_candidate(earlier) or earlier._has_recorded_abort)
             if is_abandoning_candidate(state)
             else lambda earlier: earlier.held == state.held
         )

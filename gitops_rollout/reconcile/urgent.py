@@ -45,6 +45,7 @@ MAX_CANARIES = 20
 _HAS_CANDIDATE, _HAS_OFFER = (
     re.compile(rb"(?m)^  %b: (?!null$)" % key) for key in (b"candidate", b"offered")
 )
+_IS_REJECTED = re.compile(rb"\bwhy: (aborted|failed)\b")
 """These only select rollout files, which is far cheaper than parsing all of them."""
 
 
@@ -152,7 +153,8 @@ class UrgentPass:
                 continue
             raw = dict(output.files(namespace, name, (NAME,))).get(NAME, b"")
             if _HAS_CANDIDATE.search(raw):
-                (canaries if _HAS_OFFER.search(raw) else aborts).append(keys)
+                is_running = _HAS_OFFER.search(raw) and not _IS_REJECTED.search(raw)
+                (canaries if is_running else aborts).append(keys)
                 same_in_git += keys if is_same else ()
         if observer is None:
             canaries = []  # nothing shows that a candidate fails

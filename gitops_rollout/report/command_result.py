@@ -55,7 +55,7 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
     if _needs_cluster(workload, command) and (why := _why_unapplied(report, key, root)):
         command_name = command.kind.value if command is not None else "approval"
         message = f"the {command_name} of {name} is published, but was not applied to the cluster: {why}"
-        return CommandResult(False, f"{message}. Every pass tries again", apply_failed=True)
+        return CommandResult(False, f"{message}. Every pass tries again", apply_failed=True, key=key)
     if command is not None and command.kind is CommandKind.ROLLBACK and _awaits_first_gate(workload):
         return _gated_rollback(workload, command)
     headline = f"{_headline(workload, command)} {name}"
@@ -68,6 +68,12 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
         remark = ". It only lets stable stop unrecorded: the candidate will still be probed"
     message = f"{headline}: {status_of(workload).message}{remark}"
     return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
+
+
+def _served_abort_result(key: WorkloadKey, command: Command, state: State) -> CommandResult:
+    """Describe a recorded abort that the service has begun. `state` is the result of its pass."""
+    headline = f"{_HEADLINES[command.kind]} {workload_ref(key)}"
+    return CommandResult(True, f"{headline}. The service moves the traffic{_abort_remark(state)}.", key=key)
 
 
 def _abort_remark(state: State) -> str:

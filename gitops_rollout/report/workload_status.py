@@ -154,6 +154,8 @@ def _published_reason(report: WorkloadReport, state: State) -> Reason:
     if state.withdraw is not None:
         is_held = any(note.code == "DELETION_HELD" for note in report.notes)
         return Reason.DELETION_HELD if is_held else Reason.WITHDRAWING
+    if state._has_recorded_abort:
+        return Reason.ROLLING_BACK
     if _waits_only_for_room(report, state):
         return Reason.WAITING_FOR_ROOM
     match state.phase:

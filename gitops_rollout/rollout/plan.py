@@ -264,6 +264,8 @@ def plan(inputs: PlanInput, published: PublishedState) -> Plan:
     for phase in PHASES:
         builder = phase(plan_inputs, builder)
         plan_inputs = with_accepted_strategy(plan_inputs, builder)
+        if phase is dispatch.run_command and builder.state._has_recorded_abort:
+            break  # pods and traffic wait for a pass that sees the cluster
     observation = inputs.observation
     changed = (builder.state, builder.history) != (published.file.state, published.history)
     # Either case leads to a commit: someone else changed the folder, or a phase changed the state.

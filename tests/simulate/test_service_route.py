@@ -1,5 +1,6 @@
 """A Service as the route, with traffic that follows the ready pods which its live selector matches."""
 
+from dataclasses import replace
 from datetime import timedelta
 from fractions import Fraction
 
@@ -113,8 +114,7 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
     world.source_state = source.state(AFTER, 9)
     next(each for each in snapshots if each.state.graph(each.state.stable).replicas["Decode"] == 9)
 
-    simulation.actors.observer.has_cluster = True
-    simulation.actors._ordered(Command.ABORT)
+    simulation.actors._ordered(replace(Command.ABORT, _may_wait=True))
     world.step("command", "abort")
     next(each for each in snapshots if each.state.candidate not in each.traffic_split.plain)
 

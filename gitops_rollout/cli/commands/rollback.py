@@ -84,6 +84,8 @@ def abort(  # noqa: PLR0917  # one argument for each option
 
     It needs no approval, reads no source and changes no other workload.
 
+    Without cluster access, it leaves the traffic to the service, unless that does not answer in time.
+
     If you may not push to the output branch, the command is sent to the service as a comment on the gate's
     pull request.
 

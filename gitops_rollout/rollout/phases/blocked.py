@@ -60,7 +60,7 @@ def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_k
         builder = builder.with_postponement(steps=(), once=False)  # only a merge may resume it
     if builder.state.is_superseded and inputs.command is not None:  # only `abort` is accepted
         return builder.with_state(superseded=None)
-    aborts = (
+    aborts = builder.state._has_recorded_abort or (
         inputs.command is not None
         and inputs.command.kind is CommandKind.ABORT
         and builder.state.offered is not None

@@ -85,6 +85,8 @@ class Command:
     """Whether a rollback is published at once, without its gate."""
     force: bool = False
     """Whether an abort moves all traffic as soon as stable has a ready replica, even if that overloads it."""
+    _may_wait: bool = False
+    """Whether an abort may be only recorded, because the caller waits for a service that sees the cluster."""
 
     DECLINE: ClassVar["Command"]
     ABORT: ClassVar["Command"]

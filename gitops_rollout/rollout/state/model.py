@@ -657,6 +657,14 @@ class State:
         return self.rejected is not None and self.rejected.revision == self.offered
 
     @property
+    def _has_recorded_abort(self) -> bool:
+        """Return whether a command has rejected the candidate, and left the abort to the next pass."""
+        rejected = self.rejected
+        if rejected is None or rejected.why == "declined":
+            return False
+        return (rejected.revision, rejected.attempt) == (self.offered, self.attempt)
+
+    @property
     def needs_new_approval(self) -> bool:
         return self.approvals.loss is not None
 

@@ -176,12 +176,13 @@ class Actors:
         mistake = world.source_state.mistake if is_readable else None
         is_behind = not service.has_cache and outside.observer is not None and world.snapshot.is_cluster_ahead
         spec = world.source_state.desired.spec if is_readable else None
+        state = world.snapshot.state
         context = PassContext(
             mistake=mistake,
             written_policy=world.written_policy if mistake else None,
             is_behind_cluster=is_behind,
             source_text=spec.text if spec is not None else None,
-            has_command=command is not None,
+            has_command=command is not None or bool(state and state._has_recorded_abort),
             is_suspended=is_readable and world.source.edits.suspend,
             is_only_candidate_up=self.observer.observed.is_only_candidate_up,
             unscaled_specs=world.unscaled_specs,

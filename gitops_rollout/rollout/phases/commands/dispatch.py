@@ -8,6 +8,7 @@ revision.
 from collections.abc import Callable, Mapping
 from typing import Literal
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.revision.legacy import LegacyRevision, find_workload_uid, read_legacy_revision
@@ -18,23 +19,46 @@ from gitops_rollout.rollout.phases.observation import stuck_rollback
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import blocking_checks
-from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput
+from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Rejected
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
 def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Run the user's command, which `why_impossible` has already accepted, and act on new verdicts."""
+    """Run the command that `why_impossible` has accepted, and act on new verdicts and a recorded abort."""
+    before = builder
     if inputs.command is not None:
         _, run = _COMMANDS[inputs.command.kind]
         builder = run(inputs, builder, inputs.command)
-    return verdicts.roll_back_on_failure(verdicts.record_probe_results(inputs, builder))
+    builder = verdicts.roll_back_on_failure(verdicts.record_probe_results(inputs, builder))
+    if builder.rolling_back and _leaves_abort_to_service(inputs, before):
+        return before.with_state(rejected=builder.state.rejected, verdicts=builder.state.verdicts)
+    return _give_up_candidate(inputs, builder) if builder.state._has_recorded_abort else builder
+
+
+def _leaves_abort_to_service(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether an abort is only recorded, because this pass cannot count stable's ready replicas."""
+    command = inputs.command
+    state = builder.state
+    if command is None or not command._may_wait or inputs.observation.serving_replicas:
+        return False
+    if builder.policy.proof is not Proof.CLUSTER or not builder.rolling_out:
+        return False
+    if not state.published.traffic_percent or state.stops_stable_first:
+        return False  # the abort does not depend on stable's pods
+    if isinstance(inputs, PublishedPlanInput) and not inputs.published.is_untouched:
+        return False  # a gate was just merged, and the abort may still undo it before it is synced
+    # An overloaded stable is better than a candidate that fails most requests.
+    fails = any(finding.fails_most_requests for finding in inputs.observation.findings.values())
+    return not (fails or command.force)
 
 
 def why_impossible(inputs: PlanInput, builder: PlanBuilder) -> str:
     """Explain why the command cannot run now, and what to do instead. Return "" if it can."""
     if inputs.command is None:
         return ""
+    if builder.state._has_recorded_abort and inputs.command.kind is not CommandKind.ABORT:
+        return "an abort is recorded, but has not begun; wait for the next pass, or run `abort` again"
     why_refused, _ = _COMMANDS[inputs.command.kind]
     return why_refused(inputs, builder, inputs.command)
 
@@ -181,8 +205,11 @@ def _reject_offered(
     revision = builder.history[_wanted_revision(builder)]
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     step = gate.step if gate and state.withdraw is None else state.published.step
-    rejected = Rejected(revision.id, revision.digest, state.attempt, step, why)
-    return builder.revoke_approvals().drop_postponement().with_state(rejected=rejected)
+    if not state._has_recorded_abort:
+        builder = builder.with_state(
+            rejected=Rejected(revision.id, revision.digest, state.attempt, step, why)
+        )
+    return builder.revoke_approvals().drop_postponement()
 
 
 def _legacy_revisions(inputs: PlanInput, builder: PlanBuilder) -> list[LegacyRevision]:
