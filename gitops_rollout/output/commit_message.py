@@ -98,6 +98,7 @@ def summarize_transition(
         (bool(_describe_autoscaling(before, after)), _describe_autoscaling(before, after)),
         (_hands_over_replicas(before, after), Wording.HAND_OVER),
         (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
+        (before.is_waking and not after.is_waking, f"start stable {after.stable}: nothing runs"),
         (before.accepted.policy != after.accepted.policy, Wording.POLICY),
         (before.routerPolicy != after.routerPolicy, _describe_router_policy(after)),
         (bool(_describe_parallel_objects(before, after)), _describe_parallel_objects(before, after)),

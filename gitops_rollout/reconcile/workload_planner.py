@@ -70,7 +70,10 @@ class WorkloadPlanner:
         commit = snapshot.source.commit
         inputs = PlanInput(key, location.kind, desired, now, commit, self.pipeline.name, command)
         inputs = replace(
-            inputs, uses_pull_requests=self.pipeline.forge is not None, applies_to_cluster=self.pipeline.apply
+            inputs,
+            uses_pull_requests=self.pipeline.forge is not None,
+            applies_to_cluster=self.pipeline.apply,
+            _stops_other_model=lambda: snapshot._parks_workload,
         )
         if snapshot.change_search is not None:
             inputs = replace(inputs, search_change=snapshot.change_search.find)

@@ -25,6 +25,7 @@ from gitops_rollout.report.conditions import (
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Display, Reason, Trait, Wait
 from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
+from gitops_rollout.rollout.phases.timing import _waking_deadline
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
@@ -304,7 +305,14 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
         message += _candidate_size_suffix(report, state)
     if stopped := _list_stopped_planners(state):
         message += f"; the planner of {first_few(stopped)} is stopped meanwhile"
-    return message
+    return message + _describe_waking(report, state)
+
+
+def _describe_waking(report: WorkloadReport, state: State) -> str:
+    """Return a message suffix that says when stable starts instead of a woken workload's new revision."""
+    kind = kind_named(report.key.kind) if state.is_waking else None
+    deadline = kind and _waking_deadline(kind.under(state.strategy), state, report.gate)
+    return f"; nothing runs, so stable starts instead at {format_timestamp(deadline)}" if deadline else ""
 
 
 def _list_stopped_planners(state: State) -> list[str]:

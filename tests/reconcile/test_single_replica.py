@@ -1,5 +1,6 @@
 """One replica behind its Service: model swaps, quick fixes, parking and waking. A load takes ten minutes."""
 
+from datetime import timedelta
 from threading import Event
 
 import pytest
@@ -10,11 +11,21 @@ from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.form_comparison import FormComparer
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.timestamps import format_timestamp
+from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 
 pytestmark = pytest.mark.slow
+
+OTHER_POLICY = """
+apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: other, namespace: serving}
+spec: {workload: Deployment/other, strategy: Recreate}
+"""
 
 
 @pytest.fixture
@@ -196,6 +207,62 @@ def test_bad_revision_gets_no_request_on_waking_and_stable_starts(owner, tag):
     owner.write(tag)
     owner.run_until(lambda: owner.served)
     assert (owner.served, owner.started) == ("old", [tag, "old"])
+
+
+def test_stable_wakes_if_nobody_merges_and_a_late_merge_does_not_wait_for_its_load(owner):
+    owner.adopt(0, capacity=DOWNTIME)
+    owner.write("new")
+    report = owner.wait(3)
+    assert "Stable starts instead if you decline it, or after 10m" in owner.gate_text()
+    assert f"stable starts instead at {format_timestamp(report.look_again)}" in status_of(report).message
+
+    owner.now = report.look_again - timedelta(seconds=2)
+    owner.turn(seconds=1)
+    assert not owner.started
+    owner.turn(seconds=1)
+    assert owner.started == ["old"]
+
+    assert owner.run_until(lambda: "new" in owner.started) < 2
+    owner.run_until(lambda: owner.served == "new")
+    assert (owner.started, owner.merges) == (["old", "new"], 1)
+
+
+def test_stable_wakes_under_manual_proof_although_no_input_changes(owner):
+    owner.adopt(0, proof="Manual")
+    owner.write("new")
+    owner.wait(3)
+    owner.turn(seconds=600)
+    assert owner.started == ["old"]
+
+
+def test_a_merge_that_is_noticed_after_the_deadline_starts_only_the_new_revision(owner):
+    owner.adopt(0)
+    owner.write("new")
+    owner.wait(3)
+    owner.merge()
+    owner.turn(seconds=3600)
+    assert owner.started == ["new"]
+
+
+@pytest.mark.parametrize(
+    ("gate", "parks", "started"),
+    [("Merge", True, ["old"]), ("Merge", False, []), ("Automatic", True, ["new"])],
+)
+def test_a_model_that_replaces_another_waits_for_no_person(owner, gate, parks, started):
+    def write_other(replicas):
+        owner.commit({"specs/other.yaml": dump(deployment("vllm:other", "other", replicas, args=["other"]))})
+
+    write_other(int(parks))
+    owner.commit({"specs/other-rollout.yaml": OTHER_POLICY})
+    owner.adopt(0, gate=gate)
+    owner.write("new", 0)
+    owner.wait(2)
+
+    write_other(0)
+    owner.write("new", 1)
+    owner.wait(3)
+
+    assert owner.started == started
 
 
 @pytest.mark.parametrize("obstacle", ["abort", "decline", "suspend"])

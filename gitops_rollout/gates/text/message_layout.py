@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from itertools import groupby, takewhile
 from typing import assert_never
 
+from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import break_closing_keywords
 from gitops_rollout.api.workload import WorkloadKey
@@ -52,6 +53,7 @@ from gitops_rollout.gates.text.what_changes_section import (
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
+from gitops_rollout.rollout.phases.timing import _waking_wait
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
 from gitops_rollout.rollout.state.origin import as_requested, grouping_commit
@@ -188,8 +190,11 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
     state = context.state
     if begins_downtime(state, gate):
         yield f"{DOWNTIME_PREFIX}{describe_downtime(context)}"
-    if state.is_waking and state.candidate is None:
-        yield f"{WARNING_PREFIX}nothing runs until you merge this. Decline it to start stable instead"
+    if wait := _waking_wait(context.kind, state, gate):
+        yield (
+            f"{WARNING_PREFIX}nothing runs until you merge this. Stable starts instead if you decline it, or "
+            f"after {format_duration(int(wait.total_seconds()))}; a new gate then follows"
+        )
     if state.is_replacing_load:
         yield (
             f"{WARNING_PREFIX}nothing serves, and this merge stops the start of {state.candidate}. If that "

@@ -43,6 +43,8 @@ from gitops_rollout.rollout.traffic.own_routes import find_route_hold, takes_las
 from gitops_rollout.rollout.traffic.stepwise_return import find_room_hold
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
+_WAKING_WAIT = timedelta(minutes=10)
+"""How long a woken workload stays without pods for a person's merge."""
 _POLLED_HOLDS = (HoldKind.STABLE_NEEDED, HoldKind.ENVIRONMENT, HoldKind.ROOM)
 
 
@@ -110,6 +112,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         immediate_rollback_deadline(inputs, builder, gate),
         max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None,
         next_block_at,
+        _waking_deadline(inputs.kind, builder.state, gate),
         hold.until if hold and hold.kind is HoldKind.CAPACITY else None,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
     ]
@@ -124,6 +127,25 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     still_ahead = opens_at is not None and opens_at > inputs.now
     opens_at = opens_at if still_ahead else None
     return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, None if hold else deferred)
+
+
+def _merges_itself(kind: Kind, state: State, gate: Gate) -> bool:
+    is_promoted = state.approvals.promotion is not None or state.approvals.is_immediate
+    return is_promoted or gates.is_automatic(kind, state, gate) or gates.is_preapproved(kind, state, gate)
+
+
+def _waking_wait(kind: Kind, state: State, gate: Gate | None) -> timedelta | None:
+    """Return how long stable stays at zero for a woken workload's gate; None if no such gate is due."""
+    if gate is None or not state.is_waking or state.candidate is not None:
+        return None
+    # The forge may run its own checks before an automatic merge, but it may also refuse that merge.
+    return max(_WAKING_WAIT, state.limits.progress) if _merges_itself(kind, state, gate) else _WAKING_WAIT
+
+
+def _waking_deadline(kind: Kind, state: State, gate: Gate | None) -> datetime | None:
+    """Return when stable starts instead of the new revision. The wait begins with the gate's base commit."""
+    wait = _waking_wait(kind, state, gate)
+    return None if wait is None else parse_timestamp(state.since.changed) + wait
 
 
 def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:

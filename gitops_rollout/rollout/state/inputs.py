@@ -294,6 +294,8 @@ class PlanInput:
     """Searches the source's history for `find_change`. Without it, the head counts as the change."""
     sound_probes: tuple[str, ...] = ()
     """The probes that are still running during a downtime, and whose first answers were sound."""
+    _stops_other_model: Callable[[], bool] = field(default=lambda: False, compare=False)
+    """Returns whether this pass scales another workload to zero. It reads all specs, so it is lazy."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:
