@@ -111,7 +111,7 @@ def _lack_of_room(evidence: Evidence) -> Iterator[Diagnosis]:
 
 def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     failing = (pod for pod in evidence.report.seen.observed_pods or () if pod.state is PodState.FAILING)
-    is_room_coming = any(wait.stopping_pods for wait in evidence.report.seen.capacity_waits.values())
+    is_room_coming = any(wait.is_room_coming for wait in evidence.report.seen.capacity_waits.values())
     state = evidence.report.state
     rejected = state.rejected if state is not None else None
     for pod in sorted(failing, key=lambda pod: pod.since):

@@ -123,7 +123,7 @@ class IncidentFinder:
         state, seen = self.state, self.report.seen
         began = (state.health and state.health.notServingSince) or last_progress(state)
         wait = seen.capacity_waits.get(row.id)
-        if wait is not None and not wait.stopping_pods and not wait.starting_pods:
+        if wait is not None and not wait.is_room_coming and not wait.starting_pods:
             waited = self.now - parse_timestamp(wait.since or began)
             if state.waiting_since is not None or waited >= SCHEDULING_DELAY:
                 return False

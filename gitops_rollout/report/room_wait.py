@@ -114,7 +114,9 @@ def find_room_wait(report: WorkloadReport) -> RoomWait | None:
         return None
     message = shorten("".join(char if char.isprintable() else " " for char in wait.message), MAX_MESSAGE)
     since = since or state.since.changed
-    return RoomWait(role, RoomStage.PENDING, wait.gpus, message, since, remedy, cause=wait.shortage)
+    if wait.freed_by:
+        remedy = f"no action is needed: it gets the GPUs of {first_few(wait.freed_by)} after a drain"
+    return RoomWait(role, RoomStage.PENDING, wait.gpus, message, since, remedy, wait.freed_by, wait.shortage)
 
 
 def _describe_hold(report: WorkloadReport, state: State, hold: Hold) -> RoomWait:

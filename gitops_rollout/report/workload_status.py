@@ -249,7 +249,8 @@ def _gate_rows(report: WorkloadReport) -> tuple[tuple[bool, Reason], ...]:
 def _waits_only_for_room(report: WorkloadReport, state: State) -> bool:
     """Return whether a rollout lacks room, and no gate, other hold or troubled rollback matters more."""
     is_held = report.hold is not None and report.hold.kind is HoldKind.ROOM
-    if not (state.lacks_room or is_held) or find_room_wait(report) is None:
+    is_next = any(wait.freed_by for wait in report.seen.capacity_waits.values())
+    if not (state.lacks_room or is_held or is_next) or find_room_wait(report) is None:
         return False
     if state.rejected or report.gate_branch or report.stuck or _is_suspended(report, state):
         return False

@@ -6,9 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.reconcile.rules import turns
+from gitops_rollout.report.room_wait import find_room_wait
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.invariants.excuses import Excuse
-from gitops_rollout.simulate.source import BEFORE
+from gitops_rollout.simulate.source import AFTER, BEFORE
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import LOAD_TIME, prepare
 from tests.simulate.support.random_policies import build_source, with_service_route
@@ -140,3 +141,40 @@ def test_a_canary_gives_way_to_an_evicted_recreate_candidate_with_all_traffic():
     fleet.run(hours=0.2)
     assert canary.world.snapshot.state.is_postponed
     assert (recreated.world.scheduler.pending, fleet.violations) == ({}, [])
+
+
+def wake_beside_a_serving_canary(**fields):
+    """Wake a parked workload with a new revision, while a canary with traffic has the only spare GPU."""
+    pool = GpuPool(0)
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "capacity": {}}
+    policy |= {"steps": [{"replicas": "50%"}, {"replicas": "100%"}], "soak": "5h"}
+    policy = with_service_route(policy | fields, "deployment")
+    canary = Member(build_source("canary", "deployment", 2, policy), pool)
+    parked = Member(source("parked", "deployment"), pool)
+    scale(parked, 0)
+    fleet = Fleet((), pool, [canary, parked], is_eager=False)
+    fleet.run(hours=2, until=lambda: len(canary.world.snapshot.traffic_split.plain) == 2)
+    parked.world.source_state = parked.world.source.state(AFTER, 1)
+    parked.wake()
+    fleet.run(hours=1, until=lambda: parked.world.scheduler.pending)
+    return fleet, canary, parked
+
+
+@pytest.mark.parametrize("drain", ["10m", "30m"])
+def test_a_woken_revision_waits_for_the_drain_of_the_canary_that_gives_way(drain):
+    fleet, _, parked = wake_beside_a_serving_canary(timeouts={"drain": drain})
+    fleet.run(hours=0.15)
+    room = find_room_wait(parked.world.services[0].report)
+    assert (room.behind, room.remedy.startswith("no action")) == (("deploy/canary -n serving",), True)
+    fleet.run(hours=2, until=lambda: parked.is_updated)
+    assert (parked.is_updated, parked.world.meter.model_loads, fleet.violations) == (True, 1, [])
+
+
+def test_a_woken_revision_gives_up_in_time_if_an_outsider_will_get_the_freed_gpu():
+    fleet, _, parked = wake_beside_a_serving_canary(timeouts={"drain": "30m"})
+    fleet.run(hours=0.1)
+    fleet.pool.queue_foreign_pod(fleet.now - DAY, DAY)
+    fleet.run(hours=0.1)
+    assert parked.world.snapshot.state.waiting_since
+    fleet.run(hours=0.4)
+    assert any(snapshot.state.is_postponed for snapshot in parked.snapshots)

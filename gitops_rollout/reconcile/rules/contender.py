@@ -1,7 +1,7 @@
 """A rollout as its competitors for GPUs see it."""
 
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.strategy import is_parallel
@@ -10,7 +10,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.plan import Plan, Progress
 from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, ObservedPod
+from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, ObservedPod, PodState
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.room import Shortage
@@ -74,7 +74,7 @@ class Contender:
     @property
     def needs_turn(self) -> bool:
         """Whether its plan depends on the other rollouts."""
-        is_waiting = self.would_resume or self.state.waiting_since is not None
+        is_waiting = self.would_resume or self.state.waiting_since is not None or bool(self.waits)
         return is_waiting or bool(self.room.replaced) or self.starts_canary or self.is_loading_canary
 
     @property
@@ -107,6 +107,23 @@ class Contender:
         health = self.state.health
         is_loading = health is not None and health.notServingSince is not None
         return is_loading and not self.takes_gate and self.is_canary
+
+    @property
+    def _has_terminating_pods(self) -> bool:
+        return any(pod.state is PodState.TERMINATING for pod in self.pods)
+
+    def _competes_with(self, demands: frozenset[GpuDemand]) -> bool:
+        return any(mine.overlaps(theirs) for mine in self.demands for theirs in demands)
+
+    def _is_freeing_room(self, now: datetime) -> bool:
+        """Return whether its pods beyond the workload's size stop after a drain, and that is not overdue."""
+        state = self.state
+        is_replaced = state.published.traffic_percent == 100 and not self.is_soaking
+        if state.candidate is None or not (state.offered is None or state.is_postponed or is_replaced):
+            return False
+        limits = state.limits
+        delay = timedelta(seconds=state.accepted.parsed_policy.retire_delay)
+        return now - parse_timestamp(last_progress(state)) < limits.drain + delay + limits.progress
 
     @property
     def awaits_node(self) -> bool:

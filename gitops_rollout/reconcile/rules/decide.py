@@ -17,6 +17,7 @@ from gitops_rollout.reconcile.rules.deferred_edits import defer_edits
 from gitops_rollout.reconcile.rules.dry_run import _retry_controls, hold_refused_step, refuse_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
+from gitops_rollout.reconcile.rules.neighbours import _observe_with_freed_room
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
 from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
@@ -131,8 +132,10 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     inputs, rename_warnings = keep_former_names(inputs, published, git.source)
     # Start a route without requests if its policies apply late.
     inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
-    # Add the verdicts of earlier pipelines, and the facts from the cluster and from metrics.
-    inputs, trial_plan = surroundings.observe(surroundings.earlier_environments.add_order(inputs, git.source))
+    # Add the verdicts of earlier pipelines.
+    inputs = surroundings.earlier_environments.add_order(inputs, git.source)
+    # Add the facts from the cluster and from metrics, and the room that other rollouts are freeing.
+    inputs, trial_plan = _observe_with_freed_room(inputs, surroundings)
 
     all_rules = _Case(len(_PLAN_RULES), inputs, trial_plan, published, surroundings, location, git, cluster)
 

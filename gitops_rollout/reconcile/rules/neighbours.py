@@ -3,10 +3,14 @@
 That workload may be at rest, and so have no plan. Its pending pods are therefore found in the cluster, with
 one request in a pass that has a canary. Only if there are any is the scheduler's queue simulated, with and
 without the canaries' spare pods: those beyond the size of their workloads.
+
+Those pods drain before they stop. A workload that will get their GPUs, or those of any other draining
+revision, learns of that through `CapacityWait.freed_by`, so that it does not give up meanwhile.
 """
 
 from bisect import bisect_left
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime
 
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -22,9 +26,11 @@ from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
 from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.values import read_count
-from gitops_rollout.reconcile.rules.contender import PATIENCE, Contender
+from gitops_rollout.reconcile.rules.contender import PATIENCE, Contender, hold_behind
 from gitops_rollout.reconcile.rules.managed_pods import ManagedPods, MissingReplica, PodId, id_of
-from gitops_rollout.reconcile.rules.surroundings import ClusterReader
+from gitops_rollout.reconcile.rules.surroundings import ClusterReader, Surroundings
+from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _MAX_WITHDRAWN = 10
@@ -40,16 +46,18 @@ def may_make_room(contender: Contender) -> bool:
 def make_room_for_neighbours(
     contenders: Sequence[Contender], pods: ManagedPods, now: datetime
 ) -> dict[WorkloadKey, Hold]:
-    """Return the CAPACITY holds of the canaries that must give way, or must not resume yet."""
+    """Return the holds of the canaries that give way or stay queued, and of the workloads that get room."""
     rollouts = [*filter(may_make_room, contenders)]
-    if not rollouts or not pods.pending:
+    is_awaited = any(contender.waits for contender in contenders)
+    freeing = [contender for contender in contenders if is_awaited and contender._is_freeing_room(now)]
+    if not (rollouts or freeing) or not pods.pending:
         return {}
     waiting = {key for key, _ in pods.pending}
     spare = {rollout.key: pods.list_spare(rollout) for rollout in contenders if rollout.key in waiting}
     missing = [*pods.find_missing(spare, now)]
     if not missing:
         return {}
-    spare |= {rollout.key: pods.list_spare(rollout) for rollout in rollouts if rollout.key not in spare}
+    spare |= {other.key: pods.list_spare(other) for other in rollouts + freeing if other.key not in spare}
     queue = _SchedulerQueue(pods.cluster, missing, spare)
     postponed = [rollout for rollout in rollouts if rollout.state.is_postponed]
     leaving = [rollout for rollout in postponed if spare[rollout.key] and rollout.idle_time(now) < 1]
@@ -63,14 +71,52 @@ def make_room_for_neighbours(
     ]
     leaving += _choose_canaries(queue, leaving, canaries)
 
+    holds = dict(_announce_freed_room(queue, contenders, leaving + freeing, spare))
     placed = queue.place_without(leaving)
     if not placed:
-        return {}
+        return holds
     # A pod that stays pending beside free GPUs lacks something else, so the wait for it is short.
     queued = [rollout for rollout in postponed if leaving or rollout.idle_time(now) < PATIENCE]
     names = tuple(sorted({workload_ref(replica.key) for replica in placed}))
     hold = Hold(HoldKind.CAPACITY, f"its turn: its GPUs are needed to serve {first_few(names)}", names)
-    return {rollout.key: hold for rollout in leaving + queued}
+    return holds | {rollout.key: hold for rollout in leaving + queued}
+
+
+def _announce_freed_room(
+    queue: "_SchedulerQueue",
+    contenders: Sequence[Contender],
+    freeing: Sequence[Contender],
+    spare: Mapping[WorkloadKey, Sequence[Object]],
+) -> Iterator[tuple[WorkloadKey, Hold]]:
+    """Yield a hold for each rollout of which a replica starts once the draining pods of others have gone."""
+    placed = queue.place_without(freeing)
+    # The queue counts the GPUs of terminating pods as free already.
+    needs_drain = {replica.key for replica in placed - queue.place_without(())}
+    needs_stop = {replica.key for replica in placed} - needs_drain
+    for waiting in contenders:
+        others = [
+            other for other in freeing if other is not waiting and other._competes_with(waiting.demands)
+        ]
+        if waiting.key in needs_drain:
+            givers = [other for other in others if spare[other.key]]
+        elif waiting.key in needs_stop:
+            givers = [other for other in others if other._has_terminating_pods]
+        else:
+            continue
+        if givers:
+            yield waiting.key, hold_behind(givers, HoldKind.FREED_ROOM)
+
+
+def _observe_with_freed_room(inputs: PlanInput, surroundings: Surroundings) -> tuple[PlanInput, Plan | None]:
+    """Observe a workload, and move its FREED_ROOM hold into the description of its waits for room."""
+    hold = inputs.desired.find_hold(HoldKind.FREED_ROOM)
+    if hold is None:
+        return surroundings.observe(inputs)
+    desired = replace(inputs.desired, holds=tuple(other for other in inputs.desired.holds if other != hold))
+    inputs, _ = surroundings.observe(replace(inputs, desired=desired))
+    observed = inputs.observation.capacity_waits
+    waits = {revision: replace(wait, freed_by=hold.subject) for revision, wait in observed.items()}
+    return replace(inputs, observation=replace(inputs.observation, capacity_waits=waits)), None
 
 
 def _replaces_lost_pods(

@@ -49,17 +49,16 @@ def assign_turns(
     """Return the holds of the rollouts that must give way or stay queued."""
     holds: dict[WorkloadKey, Hold] = {}
     for demands in {contender.demands for contender in contenders if contender.needs_turn}:
-        rivals = [
-            contender
-            for contender in contenders
-            if any(mine.overlaps(theirs) for mine in demands for theirs in contender.demands)
-        ]
+        rivals = [contender for contender in contenders if contender._competes_with(demands)]
         found = dict(protect_serving_pods(rivals, now))
         found |= {contender.key: hold_behind(ahead) for contender, ahead in _find_waits(rivals, now)}
         for rival in rivals:
             if rival.demands == demands and rival.key in found:
                 holds[rival.key] = found[rival.key]
-    return holds | make_room_for_neighbours(contenders, pods, now) if pods else holds
+    for key, hold in make_room_for_neighbours(contenders, pods, now).items() if pods else ():
+        if hold.kind is HoldKind.CAPACITY or key not in holds:
+            holds[key] = hold
+    return holds
 
 
 def find_slot_hold(contender: Contender, now: datetime) -> Hold | None:

@@ -338,6 +338,13 @@ class CapacityWait:
     stopping_pods: int = 0
     """How many pods of the workload are terminating, and so are about to make room."""
     shortage: Shortage = Shortage.UNKNOWN
+    freed_by: tuple[str, ...] = ()
+    """The pipeline's other rollouts that are giving up enough GPUs for these pods."""
+
+    @property
+    def is_room_coming(self) -> bool:
+        """Whether the service itself is freeing the room. No deadline runs meanwhile."""
+        return bool(self.stopping_pods or self.freed_by)
 
 
 @dataclass(frozen=True, slots=True)

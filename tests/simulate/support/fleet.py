@@ -71,7 +71,7 @@ class Member:
             return False
         if self.has_ended:
             return True
-        if self._polled_at < world.snapshot.now + POLL_INTERVAL:
+        if self._polled_at < world.snapshot.now + POLL_INTERVAL or _is_draining(world):
             return False
         plan = world.services[0].last_rendered.plan
         if world.loading.ready_at:

@@ -68,8 +68,8 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     before = builder.state.health or Health()
     serving = inputs.observation.answer_to(_serving_fact(builder))
     wait = _find_wait(inputs, builder)
-    # While the pods that it replaces are stopping, the candidate cannot be judged either.
-    judged = Answer.UNKNOWN if wait and wait.stopping_pods else serving
+    # While other pods are making room for it, the candidate cannot be judged either.
+    judged = Answer.UNKNOWN if wait and wait.is_room_coming else serving
     health = _discount_unobserved(inputs, before, judged, builder.limits.load)
     if not any(inputs.kind.counts(builder.state.accepted.controls).values()):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
@@ -142,7 +142,7 @@ def _record_wait(inputs: PlanInput, builder: PlanBuilder, health: Health) -> Hea
         return health
     now = format_timestamp(inputs.now)
     wait = _find_wait(inputs, builder)
-    if wait is None:
+    if wait is None or wait.is_room_coming:
         has_ended = health.waitingSince is not None and inputs.observation.pods is not None
         return replace(health, notServingSince=now, waitingSince=None) if has_ended else health
     # A time in the future comes from a cluster whose clock is ahead, and says nothing about the wait.
@@ -150,7 +150,7 @@ def _record_wait(inputs: PlanInput, builder: PlanBuilder, health: Health) -> Hea
     is_lasting = inputs.now - parse_timestamp(since) >= SCHEDULING_DELAY or _is_overdue(
         inputs, builder, health
     )
-    if health.waitingSince is None and is_lasting and not wait.stopping_pods:
+    if health.waitingSince is None and is_lasting:
         return replace(health, waitingSince=now)
     return health
 

@@ -2,6 +2,7 @@
 
 A wait does harm if stable has given up replicas for these pods, or if another rollout needs the same GPUs
 (see `reconcile/rules/turns.py`, which passes a CAPACITY hold). Any other wait goes on without a deadline.
+So does one for room that the service itself is freeing, because `State.waiting_since` is not set meanwhile.
 
 A candidate that serves steps back until both revisions together have the workload's own size. If that leaves
 it no replica, or it shares one object with stable, it is rolled back and offered again.
