@@ -149,6 +149,14 @@ def test_second_quick_exit_ends_a_downtime(owner, tag, seconds, threshold, retur
     assert ("old" in owner.started) is returns
 
 
+@pytest.mark.parametrize("strategy", ["Parallel", "Recreate"])
+def test_crash_at_the_end_of_a_load_gets_no_second_try(owner, strategy):
+    owner.adopt(strategy=strategy, **({"capacity": DOWNTIME} if strategy == "Parallel" else {}))
+    owner.write("late")
+    owner.run_until(lambda: owner.started)
+    assert 10 <= owner.run_until(lambda: "old" in owner.started) < 13
+
+
 @pytest.mark.parametrize("result", [None, Finding(Answer.NO, "no tool call")], ids=["passes", "fails"])
 def test_candidate_serves_while_its_probe_finishes(owner, monkeypatch, result):
     start(owner, "new", on_failure="Hold")

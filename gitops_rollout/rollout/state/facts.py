@@ -192,6 +192,10 @@ class StartingPod:
     """When it failed, if it has since been deleted or will not run again."""
     quick_exits: int = 0
     """How often the container of `crash` has exited, if it is down after a very short run. Otherwise 0."""
+    _failed_seconds: int = 0
+    """How long its model server has run in tries that ended with an error of its own."""
+    _tried_at: str = ""
+    """When the last of those tries began."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -415,7 +415,7 @@ class Health:
     nodes: tuple[str, ...] = ()
     """The node of each pod. If a pod disappears, its node's state shows whether it was drained."""
     disruptedAt: str = ""  # noqa: N815
-    """The last `PodHealth.disrupted_at`, so that one eviction excuses one loss."""
+    """The last `PodHealth.disrupted_at` or loss of a node, so that one eviction excuses one loss."""
     blockedSince: str | None = None  # noqa: N815
     """When a pod was first seen with an error that keeps it from starting, and that will not go away."""
     firstSoak: str | None = None  # noqa: N815

@@ -17,7 +17,7 @@ from tests.reconcile.support.services import rollout, service
 from tests.servers.engine import PORT, Engine, loopback_address, serve_engine
 
 LOAD = timedelta(minutes=10)
-RUNS = {"crash": timedelta(minutes=2), "flag": timedelta(seconds=20)}
+RUNS = {"crash": timedelta(minutes=2), "flag": timedelta(seconds=20), "late": LOAD}
 DOWNTIME = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
 
 
@@ -25,7 +25,8 @@ DOWNTIME = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
 class Owner(Team):
     """An image's tag names its fault: `crash`, `garbage`, `changed`, or `renamed` for an unpredicted name.
 
-    `crash` exits after two minutes, and `flag` at once. Anything after a dash only makes another revision.
+    `crash` exits after two minutes, `flag` at once, and `late` at the end of its load. Anything after a dash
+    only makes another revision.
     """
 
     stack: ExitStack = field(default_factory=ExitStack)

@@ -1,7 +1,7 @@
 """Summarize the status of pods: readiness, restarts and OOM kills."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -33,6 +33,8 @@ _FIRST_STATUS = timedelta(seconds=10)
 """The time in which the kubelet reports a new pod as not ready."""
 _QUICK_EXIT = timedelta(minutes=1)
 """Enough for an engine to import its libraries and reject a flag."""
+_STOP_SIGNALS = (137, 143)
+"""The exit codes after SIGKILL and SIGTERM."""
 _AFTER_FAILURE = ("CrashLoopBackOff", "RunContainerError")
 _FAILURE_WORDS = ("Err", "BackOff", "Invalid", "Unschedulable")
 """Parts of the reasons that mean a failure, such as `ErrImagePull` or `CreateContainerConfigError`."""
@@ -110,19 +112,40 @@ def _as_starting(
     name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
     has_ended = is_deleted or at(pod, "status", "phase") in _TERMINAL_PHASES
     ended_at = _failure_time(pod) if has_ended else ""
-    return StartingPod(components.get(name, ""), name, uid, created, crash, ended_at, _count_quick_exits(pod))
+    return _with_tries(StartingPod(components.get(name, ""), name, uid, created, crash, ended_at), pod)
 
 
-def _count_quick_exits(pod: Object) -> int:
+def _with_tries(starting: StartingPod, pod: Object) -> StartingPod:
+    """Add the failed tries of a pod's container. Only the last is known, so all count as that long."""
     container, ended, _ = find_failed_container(pod)
     started = text(at(ended, "startedAt"))
     finished = text(at(ended, "finishedAt"))
-    if not started or not finished or parse_timestamp(finished) - parse_timestamp(started) > _QUICK_EXIT:
-        return 0
+    if not started or not finished:
+        return starting
+    length = parse_timestamp(finished) - parse_timestamp(started)
     status = next(status for status in container_statuses(pod) if text(at(status, "name")) == container)
-    restarts = read_count(at(status, "restartCount"), 0) - expected_restarts(pod, container)
-    # A try that is running may yet succeed.
-    return 0 if "running" in mapping(at(status, "state")) else restarts + 1
+    is_running = "running" in mapping(at(status, "state"))
+    exits = read_count(at(status, "restartCount"), 0) - expected_restarts(pod, container) + (not is_running)
+    if length <= _QUICK_EXIT:
+        # A try that is running may yet succeed.
+        return replace(starting, quick_exits=0 if is_running else exits)
+    if at(status, "ready") or not _loads_model(pod, container) or not _is_own_error(starting.crash):
+        return starting
+    return replace(starting, _failed_seconds=exits * int(length.total_seconds()), _tried_at=started)
+
+
+def _loads_model(pod: Object, name: str) -> bool:
+    """Return whether a container is the model server, as opposed to a download or a sidecar."""
+    containers = sequence(at(pod, "spec", "containers"))
+    with_gpus = [each for each in containers if count_pod_gpus({"spec": {"containers": [each]}})]
+    return any(at(each, "name") == name for each in with_gpus or containers[:1])
+
+
+def _is_own_error(crash: Crash | None) -> bool:
+    """Return whether a container failed by itself, and was not stopped by the kubelet or by a reboot."""
+    if crash is None or crash.failedProbe:
+        return False
+    return crash.reason == "OOMKilled" or (crash.reason == "Error" and crash.exitCode not in _STOP_SIGNALS)
 
 
 def has_failed(pod: Object) -> bool:

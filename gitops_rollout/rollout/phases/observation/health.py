@@ -26,17 +26,27 @@ sync beyond the first 5 minutes. A pod that is created late has a whole deadline
 applied at its deadline is rolled back if the sync has refused it, and otherwise only reported as stuck.
 """
 
+from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, ReplicasFrom
 from gitops_rollout.api.text.wording import plural
+from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.rollout.phases.observation import start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import LIVE, Answer, CapacityWait, Fact, FactType, SyncState
+from gitops_rollout.rollout.state.facts import (
+    LIVE,
+    Answer,
+    CapacityWait,
+    Fact,
+    FactType,
+    PodHealth,
+    SyncState,
+)
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Crash, Health, Rejected
 from gitops_rollout.rollout.state.time_limits import SCHEDULING_TIME
@@ -57,6 +67,8 @@ BACKEND_OUTAGE = timedelta(minutes=2)
 """Enough for an endpoint picker to restart."""
 HIGH_WEIGHT = 50
 """From this weight on, stable is too small to stand in for the candidate for a whole progress deadline."""
+_FAILED_LOADING = timedelta(minutes=5)
+"""During a downtime, a model server gets no further try once its failed tries have taken this long."""
 PODS_PER_INTERRUPTION = 4
 """A large candidate loses pods to evictions more often, so its threshold grows with its size."""
 
@@ -84,7 +96,9 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if health == before:
         return builder
     if (pods := inputs.observation.pods) is not None and serving is not Answer.UNKNOWN:
-        health = replace(health, nodes=pods.nodes, disruptedAt=max(health.disruptedAt, pods.disrupted_at))
+        lost_at = format_timestamp(inputs.now) if pods.has_lost_node else ""
+        disrupted_at = max(health.disruptedAt, pods.disrupted_at, lost_at)
+        health = replace(health, nodes=pods.nodes, disruptedAt=disrupted_at)
     return builder.with_state(health=health)
 
 
@@ -241,7 +255,7 @@ def reject_unhealthy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | N
     cause = (
         _describe_crash_loop(inputs, builder)
         or _describe_replacements(inputs, builder, health)
-        or _describe_repeated_exit(inputs, builder, health)
+        or _describe_wasted_downtime(inputs, builder, health)
         or start_errors.describe_lasting_error(inputs, builder.state, health)
         or _describe_flapping(inputs, builder, health)
         or _describe_outage(inputs, builder, health)
@@ -322,18 +336,46 @@ def _describe_crash_loop(inputs: PlanInput, builder: PlanBuilder) -> str:
     return ""
 
 
-def _describe_repeated_exit(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
-    """Describe a container that has exited at once again while nothing serves, or return ""."""
+def _describe_wasted_downtime(inputs: PlanInput, builder: PlanBuilder, health: Health) -> str:
+    """Describe a container whose next try would only prolong a downtime, or return ""."""
     pods = inputs.observation.pods
     expects_retries = builder.policy.failure_threshold > FAILURE_THRESHOLD
     if pods is None or expects_retries or not builder.state.is_in_downtime:
         return ""
+    return _describe_repeated_exit(pods, health) or _describe_failed_load(inputs, builder, pods, health)
+
+
+def _describe_repeated_exit(pods: PodHealth, health: Health) -> str:
     # The record has the first crash that was seen. Kthena makes each try a new pod of the same name.
     for watched in health.watched:
         tries = [pod for pod in pods.starting if pod.name == watched.name]
         exits = sum(pod.quick_exits for pod in tries if _is_same_error(pod.crash, watched.crash))
         if exits > 1:
             return f"pod {watched.name} failed {exits} times as soon as it started; its {watched.crash}"
+    return ""
+
+
+def _describe_failed_load(inputs: PlanInput, builder: PlanBuilder, pods: PodHealth, health: Health) -> str:
+    current = [
+        pod
+        for pod in pods.starting
+        if pod.name not in pods.ready_names and not "" < pod.ended_at < (health.notServingSince or "")
+    ]
+    # The other pods of a replica exit with an error when one of them is taken away.
+    if _is_disrupted(inputs, health) or any(pod.crash and pod.crash.is_eviction for pod in current):
+        return ""
+    candidate = builder.history[builder.state.candidate or ""]
+    roles = inputs.kind.roles(candidate.text)
+    loaded = inputs.observation.serving_replicas.get(candidate.id, {})
+    seconds: Counter[str] = Counter()
+    for pod in current:
+        if roles.get(pod.component) == ROUTER or loaded.get(pod.component):
+            continue  # it loads no model, or another replica shows that the load can succeed
+        if pod._tried_at > health.disruptedAt:
+            seconds[pod.name] += pod._failed_seconds
+        if seconds[pod.name] >= _FAILED_LOADING.total_seconds():
+            lost = format_duration(seconds[pod.name])
+            return f"pod {pod.name} failed after {lost} of loading; its {pod.crash}"
     return ""
 
 
