@@ -158,7 +158,8 @@ def _record_wait(inputs: PlanInput, builder: PlanBuilder, health: Health) -> Hea
     wait = _find_wait(inputs, builder)
     if wait is None or wait.is_room_coming:
         has_ended = health.waitingSince is not None and inputs.observation.pods is not None
-        return replace(health, notServingSince=now, waitingSince=None) if has_ended else health
+        restarted = replace(health, notServingSince=now, unobservedSince=None, waitingSince=None)
+        return restarted if has_ended else health
     # A time in the future comes from a cluster whose clock is ahead, and says nothing about the wait.
     since = max(wait.since if wait.since <= now else "", health.notServingSince)
     is_lasting = inputs.now - parse_timestamp(since) >= SCHEDULING_DELAY or _is_overdue(
