@@ -276,12 +276,24 @@ def wait_through_a_peak():
     return simulation
 
 
-@pytest.mark.parametrize(
-    "load", [3, pytest.param(4, marks=pytest.mark.xfail(strict=True, reason="the total stays one too high"))]
-)
+@pytest.mark.parametrize("load", [3, 4])
 def test_a_rollout_that_waited_through_a_peak_finishes_after_it(load):
     simulation = wait_through_a_peak()
     candidate = simulation.world.snapshot.state.candidate
     simulation.world.set_load(load)
     list(simulation._calm())
     assert_ends_on(simulation, candidate)
+
+
+def test_rounding_the_total_down_takes_no_worker_that_stable_needs():
+    simulation = wait_through_a_peak()
+    world = simulation.world
+    stable = world.snapshot.state.stable
+    world.set_load(5)
+    list(simulation._calm())
+    assert (count_workers(world.snapshot, stable), world.snapshot.state.published.weight) == (4, 25)
+
+    world.set_load(4)
+    states = [snapshot.state for snapshot in simulation._calm() if snapshot.state.candidate]
+    assert {total for state in states for total in observed_counts(state.accepted.controls).values()} == {4}
+    assert_ends_on(simulation, states[0].candidate)

@@ -4,6 +4,9 @@ The total starts as stable's running count. Later it grows by each ready worker 
 falls by each that stable's planner removes beyond stable's share. An abort gives stable that total. So the
 candidate's planner never lowers it: a faster candidate says nothing about stable's need. Under `maxSurge: 0`
 the total does not grow after the first step.
+
+Both planners round their share up, so a peak can leave the total one too high. That is harmless until the
+candidate waits for room: then the total is rounded down.
 """
 
 from dataclasses import replace
@@ -117,7 +120,11 @@ def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
                 # Without surge, a planner may only have taken a GPU that a round has freed.
                 totals[name] += min(0, change) if builder.policy.capacity.forbids_surge else change
                 followed.append((graph.revision, name))
-    if planned == state.planned:
+    if planned == state.planned and _is_out_of_room(inputs, builder):
+        totals = {
+            name: min(total, _round_down(inputs, state, name) or total) for name, total in totals.items()
+        }
+    if planned == state.planned and totals == before:
         return builder
     smallest = inputs.kind.guarantees(state.accepted.controls).min_replicas
     totals = {name: max(1, smallest.get(name, 1), total) for name, total in totals.items()}
@@ -162,6 +169,31 @@ def _measure(
     share = total - total * weight // 100
     change = max(0, running - max(seen, share)) + min(0, running - min(seen, share))
     return replace(record, seen=running), change
+
+
+def _is_out_of_room(inputs: PublishedPlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a surge beside a serving stable has found no room, and none is coming."""
+    state = builder.state
+    wait = inputs.observation.capacity_waits.get(state.candidate or "")
+    if wait is None or wait.is_room_coming or wait.starting_pods or state.waiting_since is None:
+        return False
+    return 0 < state.published.traffic_percent < 100 and not builder.policy.capacity.forbids_surge
+
+
+def _round_down(inputs: PublishedPlanInput, state: State, name: str) -> int | None:
+    """Return the smallest total that explains the workers of both revisions, if a peak has raised it."""
+    observation = inputs.observation
+    graph = graphs.graph_name_of(state, state.stable, name)
+    record = state.planned.get(graph, {}).get(name)
+    live = observation.planned_counts.get(graph, {}).get(name)
+    if record is None or record.raisedAt is None or record.target is not None or live is None:
+        return None
+    stable = observation.serving_replicas.get(state.stable, {}).get(name, 0)
+    candidate = observation.serving_replicas.get(state.candidate or "", {}).get(name, 0)
+    if live.replicas != stable or stable <= 1:
+        return None  # the peak goes on, or stable has no worker to spare
+    share = 100 - state.published.traffic_percent
+    return max(stable + candidate - 1, (stable - 1) * 100 // share + 1)
 
 
 def _lower_stable(builder: PlanBuilder) -> PlanBuilder:
