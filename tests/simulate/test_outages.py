@@ -486,6 +486,11 @@ def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
     assert run_seed(seed).failures == []
 
 
+@pytest.mark.parametrize("seed", [700328, 700531])
+def test_capacity_returns_in_time_when_new_pods_find_no_room(seed):
+    assert run_seed(seed).failures == []
+
+
 def judge_only(monkeypatch, policy, spare_gpus, disturb=lambda _fleet: None):
     """Return the failures of a run of two replicas under this policy."""
     monkeypatch.setattr(outage_goal, "draw_policy", lambda *_: policy)

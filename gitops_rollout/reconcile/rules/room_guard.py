@@ -77,7 +77,8 @@ def guard_room(
         held = replan(inputs.with_holds(hold))
         if not held.room.replaced:  # otherwise it was merged or overridden
             note = Problem(code="WAITING_FOR_ROOM", message=f"no pod stops: it waits for {hold}")
-            room = replace(room, obstacle=obstacle, shortage=forecast.shortage)
+            blocking = () if forecast.misfit else _name_unlabelled_pods(forecast)
+            room = replace(room, obstacle=obstacle, shortage=forecast.shortage, blocking_pods=blocking)
             return replace(held, room=room, notes=(*held.notes, note), watches_cluster=True)
     notices = [_describe_closing(inputs, planned, successor, pods)]
     if (
@@ -187,8 +188,7 @@ def _read_forecast(
 
 
 def _classify(forecast: RoomForecast) -> RoomCheck:
-    are_ours = (any(label.startswith(OUR_PREFIX) for label, _ in pod.labels) for pod in forecast.ahead)
-    if forecast.misfit or not all(are_ours):
+    if forecast.misfit or _name_unlabelled_pods(forecast):
         return RoomCheck.BLOCKED
     if forecast.ahead:
         return RoomCheck.CONTESTED
@@ -197,6 +197,15 @@ def _classify(forecast: RoomForecast) -> RoomCheck:
 
 def _name_pods(forecast: RoomForecast) -> tuple[str, ...]:
     return tuple(f"{pod.namespace}/{pod.name}" for pod in forecast.ahead)
+
+
+def _name_unlabelled_pods(forecast: RoomForecast) -> tuple[str, ...]:
+    """Return the pods ahead that belong to other teams, or to an adopted object."""
+    return tuple(
+        f"{pod.namespace}/{pod.name}"
+        for pod in forecast.ahead
+        if not any(label.startswith(OUR_PREFIX) for label, _ in pod.labels)
+    )
 
 
 def _describe_obstacle(forecast: RoomForecast, check: RoomCheck) -> str:

@@ -24,13 +24,21 @@ _Holds = Iterator[tuple[WorkloadKey, Hold]]
 
 def protect_serving_pods(rivals: Sequence[Contender], now: datetime) -> _Holds:
     """Yield the holds among rollouts that need the same GPUs."""
-    # A rollout that others' pods hold anyway is not worth a canary.
-    stopping = [rival for rival in rivals if rival.room.replaced and rival.room.check != RoomCheck.BLOCKED]
+    stopping = [rival for rival in rivals if rival.room.replaced and not _is_blocked(rival, rivals)]
     exposed = [rival for rival in rivals if _is_exposed(rival, now)]
     yield from _hold_stops(rivals, stopping, now)
     yield from _hold_starts(rivals, stopping, exposed, now)
     yield from _withdraw_canaries(rivals, stopping, exposed)
     yield from _withdraw_new_canaries(rivals, exposed, now)
+
+
+def _is_blocked(stopping: Contender, rivals: Sequence[Contender]) -> bool:
+    """Return whether something other than the rivals' pods holds a stop, so that it is not worth a canary."""
+    room = stopping.room
+    if not room.blocking_pods:
+        return room.check is RoomCheck.BLOCKED
+    known = {f"{rival.key.namespace}/{pod.name}" for rival in rivals for pod in rival.pods}
+    return not known.issuperset(room.blocking_pods)
 
 
 def _hold_stops(rivals: Sequence[Contender], stopping: list[Contender], now: datetime) -> _Holds:
@@ -104,7 +112,8 @@ def _withdraw_last(placed: list[Contender], rivals: Sequence[Contender], hold: H
 def _is_imminent(stopping: Contender, now: datetime) -> bool:
     """Return False for a stop that waits for a person. A pull request may wait for a required review."""
     merges_soon = stopping.room.merges_itself and stopping.idle_time(now) < 1
-    return stopping.takes_gate or merges_soon or stopping.room.check is RoomCheck.CONTESTED
+    is_contested = stopping.room.check is RoomCheck.CONTESTED or bool(stopping.room.blocking_pods)
+    return stopping.takes_gate or merges_soon or is_contested
 
 
 def _has_unseen_pods(rival: Contender, now: datetime) -> bool:

@@ -33,6 +33,8 @@ class RoomUse:
     obstacle: str = ""
     """Why the successor would get no room, as a clause, while that holds the gate."""
     shortage: Shortage = Shortage.UNKNOWN
+    blocking_pods: tuple[str, ...] = ()
+    """If the only obstacle is pending pods: those without the service's labels, as `namespace/name`."""
     adds_pods: bool = False
     """Whether it starts pods without freeing room for them. False while it waits for a person."""
     merges_itself: bool = False

@@ -41,8 +41,5 @@ FOUND_FAULTS = {
 
 OPEN_FAULTS = {
     "under Manual proof, a revision keeps its weight without a ready pod after a scale from zero": 600283,
-    "a Whole update keeps waiting after the operator has replaced an evicted worker": 700328,
-    "a canary takes the GPU of another rollout's last round": 700531,
-    "a canary that waits for room keeps a rollout without surge from its next round": 50069,
 }
 """These still fail. Those with replicas of another size are in `test_resizing.py`."""

@@ -52,11 +52,7 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
     waited = inputs.now - parse_timestamp(state.waiting_since) if state.waiting_since else timedelta()
     is_down = _is_down(inputs, builder)
     costs_nothing = is_down or (turn is not None and rounds.is_controller_surging(inputs, builder))
-    if (
-        not inputs.kind.splits
-        and not costs_nothing
-        and inputs.observation.has_ready_replica(builder.state.candidate)
-    ):
+    if not inputs.kind.splits and not costs_nothing and _has_ready_worker(inputs, builder):
         return None  # the controller would delete those pods at once, before stable's have loaded
     is_long = waited >= _patience(builder, wait, is_down=is_down)
     is_harmful = is_long and (is_down or _is_stable_short(inputs, builder))
@@ -81,6 +77,14 @@ def _patience(builder: PlanBuilder, wait: CapacityWait, *, is_down: bool) -> tim
     if is_down and wait.shortage is not Shortage.NODE_COMING:
         return limits.outage
     return limits.progress
+
+
+def _has_ready_worker(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a return would cost a model's load. A router is replaced in seconds."""
+    candidate = builder.state.candidate or ""
+    roles = inputs.kind.roles(builder.history[candidate].text)
+    ready = inputs.observation.request_replicas(candidate)
+    return any(count for name, count in ready.items() if roles.get(name) != "router")
 
 
 def _count_ready(inputs: PlanInput, builder: PlanBuilder) -> dict[str, int]:
@@ -119,7 +123,7 @@ def _is_stable_short(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def _would_lose_more(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether a return in place would stop serving pods, for others that find no more room."""
     state = builder.state
-    if not inputs.observation.has_ready_replica(builder.state.candidate):
+    if not _has_ready_worker(inputs, builder):
         return False
     old, new = (
         builder.history.spec(inputs.key, builder.history[revision].text, state.accepted.controls)
