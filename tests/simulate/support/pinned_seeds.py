@@ -41,5 +41,6 @@ FOUND_FAULTS = {
 
 OPEN_FAULTS = {
     "under Manual proof, a revision keeps its weight without a ready pod after a scale from zero": 600283,
+    "stable gives up a replica for a larger successor that does not start yet": 1100005,
 }
-"""These still fail. Those with replicas of another size are in `test_resizing.py`."""
+"""These still fail. `test_resizing.py` has further ones."""
