@@ -26,7 +26,8 @@ The layers, from top to bottom:
 - `plan`: the entry points.
 - `controller_profile`: keeps a running rollout on the controller behaviour that it began with.
 - `phases`: the stages of one plan.
-- `strategies`, `traffic`, `routers` and `transitions`: how replicas, traffic and router policies move, and
-  which facts each move requires.
+- `allocation`: the function that decides the next move of replicas and traffic.
+- `strategies`, `traffic`, `routers` and `transitions`: how a move becomes objects, routes and router
+  policies, and which facts it requires.
 - `state`: the data model.
 """

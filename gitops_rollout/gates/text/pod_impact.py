@@ -12,10 +12,12 @@ from gitops_rollout.gates.text.step_phrases import (
     later_approved_steps,
     sum_pods_and_gpus,
 )
+from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 NO_RESTART = "no pod restarts"
@@ -61,18 +63,16 @@ def _describe_outcome(context: GateContext, gate: Gate) -> str:
 
 def stable_replicas_making_room(context: GateContext, gate: Gate) -> Thresholds:
     """Return the replicas that stable keeps of each component that shrinks before the candidate grows."""
-    kind = context.kind
-    state = context.state
-    if not state.accepted.parsed_policy.capacity.forbids_surge:
+    if not context.state.accepted.parsed_policy.capacity.forbids_surge:
         return {}
-    count_kept = (
-        sizing.stable_replicas_after_step
-        if sizing.is_unrouted(kind, state)
-        else sizing.stable_replicas_beside
-    )
-    current = {**stable_counts(kind, state), **graphs.replicas_of(state, state.stable)}
-    kept = count_kept(kind, context.history, state, gate.partition or {})
-    return {name: count for name, count in kept.items() if count < current[name]}
+    return {name: after for name, (_, after) in list_stable_losses(context, gate).items()}
+
+
+def list_stable_losses(context: GateContext, gate: Gate) -> dict[str, tuple[int, int]]:
+    """Return stable's replicas before and after a step, for each component that the step shrinks."""
+    before = describe(context.kind, context.history, context.state).stable.published
+    after = step_move(context.kind, context.history, context.state, gate.partition or {}).stable
+    return {name: (before[name], count) for name, count in sorted(after.items()) if count < before[name]}
 
 
 def describe_stopped_pods(key: WorkloadKey, context: GateContext, stable_replicas: Thresholds) -> str:

@@ -4,11 +4,11 @@ from dataclasses import replace
 
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import ChecklistHeading, GateContext
+from gitops_rollout.rollout.allocation.publish import graphs_after_step
 from gitops_rollout.rollout.state.gate import Gate, rollout_steps
 from gitops_rollout.rollout.state.model import State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import published_share, route_of
 from gitops_rollout.rollout.traffic.selected_revisions import (
@@ -47,7 +47,7 @@ def grow_candidate(context: GateContext, gate: Gate, partition: Thresholds) -> S
     state = context.state
     weight = state.published.weight if state.candidate == gate.revision else None
     published = replace(state.published, partition=encode_partition(partition), weight=weight)
-    grown = sizing.graphs_after_step(context.kind, context.history, state, partition)
+    grown = graphs_after_step(context.kind, context.history, state, partition)
     return replace(state, candidate=gate.revision, graphs=grown, published=published)
 
 

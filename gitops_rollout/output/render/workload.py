@@ -35,13 +35,13 @@ from gitops_rollout.output.render.pins import pin_items, pin_paths, render_pins
 from gitops_rollout.output.render.traffic import render_traffic, traffic_items, traffic_paths
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.allocation.publish import graphs_after_step
 from gitops_rollout.rollout.state.gate import Gate, everything_approved
 from gitops_rollout.rollout.state.model import Approval, Fence, Graph, RolloutFile, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
 from gitops_rollout.rollout.strategies import graphs, own_sizes
-from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.planned_counts import apply_to_controls
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -90,7 +90,7 @@ def render_gate_folder(
         after_merge = replace(state.published, partition=encode_partition(gate.partition), step=gate.step)
         graphs = state.graphs
         if strategy_traits(context.kind).object_per_revision:
-            graphs = sizing.graphs_after_step(context.kind, history, state, gate.partition)
+            graphs = graphs_after_step(context.kind, history, state, gate.partition)
         published = replace(state, candidate=state.offered, published=after_merge, graphs=graphs)
     fence = Fence(state.seq + 1, "")
     files = _render_files(context, published, history, fence.seq)

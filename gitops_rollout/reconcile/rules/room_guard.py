@@ -41,7 +41,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.stepwise_return import count_round
+from gitops_rollout.rollout.traffic.rounds import count_round
 
 _NEAR_FUTURE = timedelta(days=1)
 

@@ -19,6 +19,7 @@ from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED, Stranded, _
 from gitops_rollout.passthrough.ways_in import Means, WayFinder, WayIn
 from gitops_rollout.reconcile.rules.stranded_senders import predict_pods
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.allocation.publish import with_confirmed_split
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
@@ -140,7 +141,7 @@ class RevisionTargets:
         for way in sorted(self._ways_to_outgoing, key=lambda way: -way.percent):
             ways.setdefault(way.origin, way)
         for way in ways.values():
-            confirmed = sizing.with_confirmed_split(self.kind, self.plan.history, state)
+            confirmed = with_confirmed_split(self.kind, self.plan.history, state)
             limit = 100 - confirmed.published.traffic_percent if state.offered else 0
             if state.candidate and takes_last_replicas(self.kind, state, self.plan.gate):
                 limit = 0

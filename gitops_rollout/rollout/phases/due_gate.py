@@ -11,6 +11,7 @@ from typing import assert_never
 
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.allocation.publish import without_diversion
 from gitops_rollout.rollout.phases.observation.router_updates import prepend_router_change
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.facts import Fact, FactType
@@ -39,7 +40,7 @@ def next_gate_due(kind: Kind, history: History, state: State) -> Gate | None:
     if state.withdraw is not None:  # the workload is being deleted
         stage = state.withdraw.stage
         return None if stage in ("remove", "release") else build_approval_gate(kind, history, state, stage)
-    state = rounds.without_diversion(state)
+    state = without_diversion(state)
     gate = prepend_router_change(kind, history, state, _rollout_gate(kind, history, state))
     if policy.suspend and not _is_rollback(state) and not rounds.finishes_round(kind, state, gate):
         return None

@@ -25,6 +25,7 @@ from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.rollout.allocation.observe import find_room_hold
 from gitops_rollout.rollout.phases import postponement, promotion, unattended
 from gitops_rollout.rollout.phases.soak_demand import find_soak_demand
 from gitops_rollout.rollout.phases.source_spec import succession
@@ -40,7 +41,6 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, rounds
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold, takes_last_replicas
-from gitops_rollout.rollout.traffic.stepwise_return import find_room_hold
 
 SOURCE_UNREADABLE = unattended.SOURCE_UNREADABLE
 _WAKING_WAIT = timedelta(minutes=10)

@@ -5,12 +5,13 @@ Under the parallel strategy that is the new revision, and `Sizes` converts to st
 of each revision's full size. A shared object has only one count, which follows its pod template.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.own_counts import revision_controls
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation import model
 from gitops_rollout.rollout.state.model import RESTORING_STEP, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.traits import strategy_traits
@@ -46,30 +47,12 @@ def with_current_counts(kind: Kind, state: State) -> State:
     return replace(state, accepted=replace(state.accepted, controls=controls))
 
 
-@dataclass(frozen=True, slots=True)
-class Sizes:
+class Sizes(model.Sizes):
     """The full size of one component in stable and in the new revision."""
 
-    stable: int
-    candidate: int
+    __slots__ = ()
 
     @classmethod
     def of(cls, kind: Kind, state: State, name: str) -> "Sizes":
         candidate = kind.counts(controls_of(kind, state, state.candidate or state.offered)).get(name, 0)
         return cls(stable_counts(kind, state).get(name, 0), candidate)
-
-    @property
-    def differ(self) -> bool:
-        return 0 != self.stable != self.candidate != 0
-
-    def to_stable(self, replicas: int, *, round_up: bool = False) -> int:
-        """Convert replicas of the candidate to the same share of stable."""
-        return self._convert(replicas * self.stable, self.candidate, round_up) if self.differ else replicas
-
-    def to_candidate(self, replicas: int, *, round_up: bool = False) -> int:
-        """Convert replicas of stable to the same share of the candidate."""
-        return self._convert(replicas * self.candidate, self.stable, round_up) if self.differ else replicas
-
-    @staticmethod
-    def _convert(product: int, divisor: int, round_up: bool) -> int:
-        return -(-product // divisor) if round_up else product // divisor

@@ -15,6 +15,8 @@ from functools import cached_property
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS
+from gitops_rollout.rollout.allocation import limits
+from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -254,9 +256,7 @@ class _GraphSizer:
         state = self.state
         if self.graph.revision != state.stable or not self.builder.rolling_out:
             return False
-        needed = sizing.stable_replicas_needed(
-            self.inputs.kind, self.builder.history, state, allow_unavailable=False
-        )
+        needed = limits.stable_need(describe(self.inputs.kind, self.builder.history, state), may_lack=False)
         has_given_up = record.held or record.size is None or size < record.size
         return has_given_up and size < needed.get(name, 0)
 

@@ -1,17 +1,16 @@
-"""Decide when traffic moves between stable and the candidate (the revision being rolled out), and how much.
+"""Decide when traffic moves between stable and the candidate. `allocation` decides how much.
 
-`routing` limits a weight to what the replicas can carry, and `route_gates` builds the gates that move
+`routing` reads the route and a shared object's replicas, and `route_gates` builds the gates that move
 traffic. `draining` removes traffic from an abandoned candidate, and `pool_lifecycle` creates and retires
 pools, the backends of the revisions. The top-level `traffic` package renders the resulting objects.
 
 - Routes: `route_kinds` has one class for each kind of route; start there. `route_edits` and `model_servers`
   handle edited settings, and `own_routes` keeps the pods that a user's own route needs.
-- Services: `service_share` fits the steps to the shares that a Service can give. `selected_revisions` chooses
+- Services: `service_share` refuses rounds that a Service cannot follow. `selected_revisions` chooses
   its selector, and `adopted_selectors` translates that for adopted pods. `shutdown_order` stops a graph's
   frontends before its workers.
 - A full cluster: `rounds` tracks replicas that stop before their successors start, and `step_back` shrinks a
   postponed rollout.
-- Aborts: `stable_capacity` restores stable's replicas, and `lost_workers` those that a Dynamo planner
-  removed. `stepwise_return` moves traffic and GPUs back as they become ready. `broken_replicas` lets the
-  candidate's replicas that do not serve go first.
+- Aborts: `stable_capacity` restores stable in place, and `lost_workers` those that a Dynamo planner
+  removed. `broken_replicas` lets the candidate's replicas that do not serve go first.
 """

@@ -7,6 +7,7 @@ whole candidate until the broken replicas have been replaced, and then protects 
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.rollout.allocation.observe import count_ready
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import ObservedPod, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -14,7 +15,6 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.stepwise_return import count_ready
 
 
 def can_replace_first(inputs: PlanInput, builder: PlanBuilder) -> bool:

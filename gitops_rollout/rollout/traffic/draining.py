@@ -4,7 +4,7 @@ The candidate is abandoned when it is no longer the offered revision: after an a
 replaces it.
 
 There are up to two waits. If stable is too small for all traffic, it is scaled up, and traffic follows its
-ready pods (see `stepwise_return`). The rest moves after `timeouts.rollback`, or, if stable's pods are seen to
+ready pods (see `next_move`). The rest moves after `timeouts.rollback`, or, if stable's pods are seen to
 be starting, when they have had the time for that. Then the candidate drains for at most `timeouts.drain`. A
 merged gate or an observation ends a wait early. Otherwise the deadline ends it, with a warning, so a rollback
 never depends on an approval. `since.drain` holds the start of the current wait, and `RESTORING_STEP` marks
@@ -19,6 +19,21 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.rollout.allocation.model import Action
+from gitops_rollout.rollout.allocation.next_move import next_move
+from gitops_rollout.rollout.allocation.observe import (
+    abort_goal,
+    find_room_hold,
+    is_stable_blocked,
+    is_stable_observed,
+    observe_return,
+)
+from gitops_rollout.rollout.allocation.publish import (
+    graphs_with_full_stable,
+    publish_move,
+    publish_split,
+    publish_traffic,
+)
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState, SyncState
@@ -33,7 +48,7 @@ from gitops_rollout.rollout.state.time_limits import is_left_out
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import broken_replicas, routing, stable_capacity, stepwise_return
+from gitops_rollout.rollout.traffic import broken_replicas, routing, stable_capacity
 from gitops_rollout.rollout.traffic.lost_workers import restore_lost_workers
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.traffic.selected_revisions import list_selected
@@ -121,15 +136,14 @@ def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:
         return builder
     before = previous.published
     rises = (current.weight or 0) > (before.weight or 0) or bool(current.header) > bool(before.header)
-    return builder.with_published(header=before.header, weight=before.weight) if rises else builder
+    return publish_traffic(builder, before.weight, header=before.header) if rises else builder
 
 
 def remove_candidate_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Remove all traffic from the candidate and start its drain."""
     unrouted = builder.state.published.split is not None
-    builder = builder.with_published(
-        header=None, weight=None, split=None, emptied=False, failing=False, awaitsPods=False
-    )
+    builder = publish_split(publish_traffic(builder, 0, header=False), 0)
+    builder = builder.with_published(emptied=False, failing=False, awaitsPods=False)
     # Without a route there is nothing to wait for: its traffic only ends when its pods stop.
     return end_wait(builder) if unrouted else start_wait(inputs, builder)
 
@@ -197,7 +211,7 @@ def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
     waited = inputs.now - parse_timestamp(since.drain)
     if builder.state.published.awaitsPods:
         waited = inputs.now - parse_timestamp(last_progress(builder.state))
-        if stepwise_return.is_stable_blocked(inputs, builder):
+        if is_stable_blocked(inputs, builder):
             return waited >= builder.limits.rollback
     if builder.state.is_superseded or builder.state.published.awaitsPods:
         # Stable has as long to load as a candidate has.
@@ -308,21 +322,21 @@ def _follow_ready_pods(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
     if not builder.rolling_back:
         return builder
-    if hold := stepwise_return.find_room_hold(inputs, builder):
+    if hold := find_room_hold(inputs, builder):
         builder = builder.note("WAITING_FOR_ROOM", f"no serving pod stops: it waits for {hold}")
-    weight = stepwise_return.next_weight(inputs, builder)
+    move = next_move(observe_return(inputs, builder), abort_goal(builder))
     is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES
-    is_last = not weight or not strategy_traits(inputs.kind).object_per_revision
+    is_last = not move.weight or not strategy_traits(inputs.kind).object_per_revision
     if is_ready and is_last and builder.policy.proof is Proof.CLUSTER:
         return builder  # the gate `stable-traffic` is proven
     is_default = is_left_out(inputs.desired.policy or builder.policy, "rollback")
-    if is_default and not is_ready and stepwise_return.is_stable_observed(inputs, builder):
+    if is_default and not is_ready and is_stable_observed(inputs, builder):
         builder = builder.with_published(awaitsPods=True)
-    if weight < state.published.traffic_percent:
-        return _lower_traffic(inputs, builder, weight)
+    if move.action is Action.LOWER_WEIGHT:
+        return _lower_traffic(inputs, builder, move.weight)
     if is_overdue(inputs, builder) and not stable_capacity.why_stable_cannot_serve(inputs, builder):
         return builder  # all traffic moves in this commit
-    return stepwise_return.shrink_candidate(inputs, builder)
+    return publish_move(inputs.kind, builder, move) if move.action is Action.SHRINK_CANDIDATE else builder
 
 
 def _lower_traffic(inputs: PlanInput, builder: PlanBuilder, weight: int) -> PlanBuilder:
@@ -334,9 +348,9 @@ def _lower_traffic(inputs: PlanInput, builder: PlanBuilder, weight: int) -> Plan
     if weight == published.traffic_percent:
         return builder
     if published.split is not None:
-        return builder.with_published(split=weight)
+        return publish_split(builder, weight)
     message = f"the candidate's traffic falls to {weight} %; more follows as stable's pods become ready"
-    return builder.with_published(header=None, weight=weight).note("SHARE_LOWERED", message)
+    return publish_traffic(builder, weight, header=False).note("SHARE_LOWERED", message)
 
 
 def _wait_for_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -383,7 +397,7 @@ def _has_candidate_failed(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def _restore_stable_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Under the parallel strategy, scale stable to full size before it gets all traffic back."""
-    restored_graphs = sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
+    restored_graphs = graphs_with_full_stable(inputs.kind, builder.history, builder.state)
     # With `maxSurge: 0`, stable grows only as the candidate shrinks. That takes a route or a cluster.
     is_stepwise = builder.state.has_route or builder.policy.proof is Proof.CLUSTER
     can_serve = not stable_capacity.is_published_empty(inputs, builder)
@@ -419,7 +433,8 @@ def _is_stable_growing(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def _wait_for_replicas(inputs: PlanInput, before: PlanBuilder, restored: PlanBuilder) -> PlanBuilder:
     emptied = stable_capacity.is_published_empty(inputs, before)
-    weight = 100 if _was_stable_down(before) else stepwise_return.first_weight(inputs, before)
+    move = next_move(observe_return(inputs, before), abort_goal(before))
+    weight = 100 if _was_stable_down(before) else move.weight
     if not weight and not is_stable_unbound(before.state):
         return _lower_traffic(inputs, before, 0)
     waiting = start_wait(inputs, restored.with_published(step=routing.RESTORING_STEP, emptied=emptied))

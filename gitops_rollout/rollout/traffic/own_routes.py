@@ -4,11 +4,12 @@ from dataclasses import replace
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.publish import with_confirmed_split
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
+from gitops_rollout.rollout.strategies.parallel import no_surge
 
 
 def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
@@ -19,7 +20,7 @@ def find_route_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) 
         return next((use.hold for use in uses if use.revision == state.candidate and use.percent), None)
     if not uses or gate is None or (gate.partition is None and gate.stable_replicas is None):
         return None
-    replaced = sizing.with_confirmed_split(inputs.kind, builder.history, state).published.traffic_percent
+    replaced = with_confirmed_split(inputs.kind, builder.history, state).published.traffic_percent
     if takes_last_replicas(inputs.kind, state, gate):
         replaced = 100
     hold = next(

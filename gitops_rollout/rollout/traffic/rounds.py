@@ -10,13 +10,14 @@ Stable's last replicas can stop only when they have no traffic. So the last roun
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.allocation.describe import describe_budget
+from gitops_rollout.rollout.allocation.publish import without_diversion
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -30,6 +31,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.strategies.pacing import is_later_round
 from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
+from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
@@ -52,18 +54,15 @@ def has_given_up_capacity(kind: Kind, state: State) -> bool:
     )
 
 
-def with_diversion(state: State) -> State:
-    """Return the state with all traffic on the candidate, and a record of the part that is stable's."""
-    published = state.published
-    return replace(state, published=replace(published, weight=100, diverted=100 - published.traffic_percent))
-
-
-def without_diversion(state: State) -> State:
-    """Return the state with the weight of its step, even if stable is down and its share is diverted."""
-    published = state.published
-    if not published.diverted:
-        return state
-    return replace(state, published=replace(published, weight=100 - published.diverted or None, diverted=0))
+def count_round(kind: Kind, state: State) -> dict[str, int]:
+    """Return the replicas of each component that one round may stop, if nothing has failed."""
+    controls = state.accepted.controls
+    if strategy_traits(kind).object_per_revision:
+        limits = describe_budget(kind, state, kind.counts(controls)).limits
+        sizes = {name: (limit.round or limit).unavailable for name, limit in limits.items()}
+    else:
+        sizes = {name: scope.max_unavailable for name, scope in kind.ordinal_scopes(controls).items()}
+    return {name: max(1, sizes.get(name, 1)) for name in state.partition or ()}
 
 
 def rounds_step_up(state: State, gate: Gate) -> bool:
@@ -229,7 +228,9 @@ def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None
         replaced = dict(state.partition or {})
     elif strategy_traits(kind).object_per_revision:
         missing = {**counts, **(state.partition or {})}
-        after = _stable_replicas_after(kind, history, state, gate)
+        after = gate.stable_replicas or {}
+        if gate.partition is not None:
+            after = step_move(kind, history, state, gate.partition).stable
         replaced = {
             name: min(before[name], missing[name]) - kept
             for name, kept in _to_room(kind, state, after, gate.partition or missing).items()
@@ -252,15 +253,6 @@ def count_replaced(kind: Kind, history: History, state: State, gate: Gate | None
             if name in scopes and name in before
         }
     return {name: count for name, count in replaced.items() if count > 0}
-
-
-def _stable_replicas_after(kind: Kind, history: History, state: State, gate: Gate) -> Thresholds:
-    if gate.partition is None:
-        return gate.stable_replicas or {}
-    if sizing.is_unrouted(kind, state):
-        confirmed = sizing.with_confirmed_split(kind, history, state)
-        return sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition)
-    return sizing.stable_replicas_beside(kind, history, state, gate.partition)
 
 
 def _has_unused_room(kind: Kind, state: State) -> bool:

@@ -91,26 +91,29 @@ def current_traffic_gate(kind: Kind, history: History, state: State) -> Gate | N
 
 
 def step_traffic_gate(kind: Kind, history: History, state: State, step: Step) -> Gate | None:
-    """Return the gate for a step's traffic, limited to what the replicas carry; None if nothing changes.
+    """Return the gate for a step's traffic, limited to what the replicas carry; None if nothing changes."""
+    if routing.published_route(state) is None or step.traffic is None:
+        return None
+    allowed = routing.limit_traffic(kind, history, state, replace(step.traffic, header=True))
+    return traffic_gate(kind, history, state, step, allowed)
+
+
+def traffic_gate(kind: Kind, history: History, state: State, step: Step, allowed: Traffic) -> Gate | None:
+    """Return the gate for the part of a step's traffic that is `allowed`; None if nothing changes.
 
     The header rule gets its own gate first. A gateway only accepts an InferencePool once a route references
     it, and that should happen before the pool gets any weight.
     """
     if routing.published_route(state) is None or step.traffic is None:
         return None
+    header, weight = bool(state.published.header), state.published.weight or 0
     # A revision that takes over halfway has missed the step that would have opened the header for its checks.
-    traffic = replace(step.traffic, header=step.traffic.header or needs_header(state, step.name))
-    target, published = routing.limit_traffic(kind, history, state, traffic), state.published
-    header, weight = bool(published.header), published.weight or 0
-    if target.header and not header:
+    if allowed.header and not header and (step.traffic.header or needs_header(state, step.name)):
         return _build_traffic_gate(kind, history, state, step, Traffic(True, weight))
-    # A step never lowers the weight, hence the `max` below. It can only raise it or end the header rule.
-    weight_rises, header_dropped = (target.weight or 0) > weight, header and not step.traffic.header
-    if not weight_rises and not header_dropped:
-        return None
-    keeps_header = header and step.traffic.header
-    return _build_traffic_gate(
-        kind, history, state, step, Traffic(keeps_header, max(weight, target.weight or 0))
+    # A step never lowers the weight. It can only raise it or end the header rule.
+    target = Traffic(header and step.traffic.header, max(weight, allowed.weight or 0))
+    return (
+        None if target == Traffic(header, weight) else _build_traffic_gate(kind, history, state, step, target)
     )
 
 

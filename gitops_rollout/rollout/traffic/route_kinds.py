@@ -12,11 +12,12 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.allocation import service_limits
+from gitops_rollout.rollout.allocation.describe import describe, divided_size, to_partition, to_replicas
 from gitops_rollout.rollout.state.facts import LiveTraffic
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.strategies.candidate_size import component_sizes
-from gitops_rollout.rollout.traffic import service_share
 
 
 class TrafficReader(Protocol):
@@ -44,13 +45,17 @@ class Route:
     def __init__(self, state: State) -> None:
         self.state = state
 
-    def limit_weight(self, _kind: Kind, _history: History, weight: int, _asked: int | None, /) -> int:
+    def limit_weight(self, kind: Kind, history: History, weight: int, asked: int | None, /) -> int:
         """Return the possible weight, given the part of a step's weight that the replicas can carry."""
-        return weight
+        return service_limits.nearest_weight(describe(kind, history, self.state), weight, asked)
 
-    def limit_growth(self, _kind: Kind, _history: History, partition: Thresholds, /) -> Thresholds:
+    def limit_growth(self, kind: Kind, history: History, partition: Thresholds, /) -> Thresholds:
         """Return the part of a step's partition that may be published in this round."""
-        return partition
+        now = describe(kind, history, self.state)
+        size = divided_size(now.candidate)
+        return to_partition(
+            size, service_limits.delay_entry_growth(now, to_replicas(size, partition)), partition
+        )
 
     @property
     def published_share(self) -> int:
@@ -85,12 +90,6 @@ class ServiceRoute(Route):
     stops_frontends_first = True
     acceptance = "each of its Services has the published selector"
     awaited = "the Service to get its selector"
-
-    def limit_weight(self, kind: Kind, history: History, weight: int, asked: int | None, /) -> int:
-        return service_share.limit_weight(kind, history, self.state, weight, asked)
-
-    def limit_growth(self, kind: Kind, history: History, partition: Thresholds, /) -> Thresholds:
-        return service_share.delay_entry_growth(kind, history, self.state, partition)
 
     @property
     def published_share(self) -> int:

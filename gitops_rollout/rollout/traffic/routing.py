@@ -21,6 +21,8 @@ from gitops_rollout.kinds.revision.diff import changed_keys
 from gitops_rollout.kinds.values import without
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.allocation import limits
+from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.model import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.model import State
@@ -32,7 +34,6 @@ from gitops_rollout.rollout.state.router_bindings import (
 )
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies import own_sizes
-from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import service_share
 from gitops_rollout.rollout.traffic.model_servers import adjust_wanted_route
@@ -208,16 +209,15 @@ def is_stable_undersized(kind: Kind, history: History, state: State) -> bool:
 def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) -> Traffic:
     """Limit a step's traffic to what the candidate's published replicas can carry."""
     if strategy_traits(kind).object_per_revision:
-        limit = sizing.max_candidate_weight(kind, history, state)
-        candidate_runs = limit > 0
-    else:
-        splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
-        limit = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
-        carried = live_groups.max_weight(state)
-        limit = min(limit, carried)
-        candidate_runs = carried > 0 and all(split.candidate > 0 for split in splits.values())
-    weight = limit if traffic.weight is None else min(traffic.weight, limit)
-    weight = route_of(state).limit_weight(kind, history, weight, traffic.weight)
+        limit = limits.max_weight(describe(kind, history, state))
+        weight = limit if traffic.weight is None else min(traffic.weight, limit)
+        weight = route_of(state).limit_weight(kind, history, weight, traffic.weight)
+        return Traffic(traffic.header and limit > 0, weight)
+    splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
+    carried = live_groups.max_weight(state)
+    weight = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
+    weight = min(weight, carried, 100 if traffic.weight is None else traffic.weight)
+    candidate_runs = carried > 0 and all(split.candidate > 0 for split in splits.values())
     return Traffic(traffic.header and candidate_runs, weight)
 
 

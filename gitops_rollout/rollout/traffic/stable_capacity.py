@@ -9,8 +9,9 @@ and only the checks of this module apply.
 from dataclasses import replace
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.allocation.observe import count_ready, find_room_hold, observe
+from gitops_rollout.rollout.allocation.publish import graphs_with_full_stable
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -20,7 +21,7 @@ from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import broken_replicas, routing
-from gitops_rollout.rollout.traffic.stepwise_return import count_ready, count_round, find_room_hold
+from gitops_rollout.rollout.traffic.rounds import count_round
 
 
 def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -218,7 +219,7 @@ def is_published_empty(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def cannot_grow(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether stable's own object has shrunk, and `maxSurge: 0` leaves it no room to grow again."""
-    restored = sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
+    restored = graphs_with_full_stable(inputs.kind, builder.history, builder.state)
     return restored != builder.state.graphs and sizing.has_no_surge_room(inputs.kind, builder.state)
 
 
@@ -231,7 +232,7 @@ def why_stable_cannot_serve(inputs: PlanInput, builder: PlanBuilder) -> str:
         return "the gateway cannot reach stable's backend"
     if state.published.emptied and state.stable in observation.unapplied:
         return "the cluster has not applied stable's scale-up, and may yet apply the removal of its last pods"
-    return "stable has no ready pods" if _ready_share(inputs, builder, state.stable) == 0 else ""
+    return "stable has no ready pods" if observe(inputs, builder).stable.is_down else ""
 
 
 def is_candidate_needed(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -241,7 +242,8 @@ def is_candidate_needed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """
     state = builder.state
     is_stable_gone = inputs.observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES
-    return is_stable_gone or _ready_share(inputs, builder, state.candidate or "") != 0
+    candidate = observe(inputs, builder).candidate
+    return is_stable_gone or (candidate.is_reachable and not candidate.is_down)
 
 
 def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -250,38 +252,7 @@ def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
     That is assumed if they cannot be counted.
     """
     state = builder.state
-    candidate = _ready_share(inputs, builder, state.candidate or "")
-    stable = _ready_share(inputs, builder, state.stable)
+    now = observe(inputs, builder)
+    candidate = now.candidate.capacity if now.candidate.is_reachable else 0
+    stable = 0 if state.stable in inputs.observation.unreachable else now.stable.capacity
     return candidate is None or stable is None or 100 * candidate <= state.published.traffic_percent * stable
-
-
-def _ready_share(inputs: PlanInput, builder: PlanBuilder, revision: str) -> float | None:
-    """Return the ready fraction of the scarcest component that a revision's requests need; None if unknown.
-
-    It is relative to the larger of the two revisions, so that their fractions can be compared. Replicas of
-    different sizes are compared with their own revision's count.
-    """
-    if revision in inputs.observation.unreachable:
-        return 0
-    ready, desired = inputs.observation.serving_replicas.get(revision), inputs.observation.desired_replicas
-    recorded, group = builder.history.get(revision), sizing.routed_group(inputs.kind, builder.state)
-    if ready is None or recorded is None:
-        return None
-    # Other components, such as a planner, or those of another release group, may be down without harm.
-    serving = inputs.kind.roles(recorded.text) or ready
-    # In the rounds of an abort, neither revision has the workload's full size.
-    full_size = sizing.full_replicas(inputs.kind, builder.history, builder.state, builder.state.stable)
-    has_own_object = strategy_traits(inputs.kind).object_per_revision
-    if has_own_object and gates.changes_counts(inputs.kind, builder.state, builder.state.stable):
-        full_size = sizing.full_replicas(inputs.kind, builder.history, builder.state, revision)
-        if groups := full_size.get(WHOLE):
-            return count_ready(inputs, builder, revision).get(WHOLE, 0) / groups
-        desired = {revision: desired.get(revision, {})}
-    sizes = {
-        name: max(
-            full_size.get(name, 0), max((counts.get(name, 0) for counts in desired.values()), default=1)
-        )
-        for name in ready
-        if name in serving and (not group or name in group)
-    }
-    return min((ready[name] / size for name, size in sizes.items() if size), default=None)

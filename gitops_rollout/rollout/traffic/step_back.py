@@ -7,6 +7,12 @@ first commit lowers the weight to 33. Once that is in effect, the second leaves 
 from dataclasses import replace
 
 from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.rollout.allocation import limits
+from gitops_rollout.rollout.allocation.describe import describe, to_replicas
+from gitops_rollout.rollout.allocation.model import Direction, Goal
+from gitops_rollout.rollout.allocation.next_move import next_move
+from gitops_rollout.rollout.allocation.observe import is_weight_in_effect, observe_step
+from gitops_rollout.rollout.allocation.publish import publish_move
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Health
@@ -15,15 +21,13 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import downtime, sizing
-from gitops_rollout.rollout.traffic import stepwise_return
 
 
 def is_stable_short(inputs: PlanInput, builder: PlanBuilder) -> bool:
     """Return whether stable still serves, but with fewer replicas than its traffic needs."""
-    state = builder.state
-    running = graphs.replicas_of(state, state.stable)
-    needed = sizing.stable_replicas_needed(inputs.kind, builder.history, state, allow_unavailable=False)
-    return any(0 < running.get(name, count) < count for name, count in needed.items())
+    now = describe(inputs.kind, builder.history, builder.state)
+    needed = limits.stable_need(now, may_lack=False)
+    return any(0 < count < needed[name] for name, count in now.stable.published.items())
 
 
 def step_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
@@ -32,14 +36,12 @@ def step_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
     weight = min(state.published.traffic_percent, _replaced_share(inputs, builder))
     if not weight or state.autoscaling is not None:
         return None
-    if weight < state.published.traffic_percent:
-        smaller = (
-            builder.with_published(weight=weight) if state.has_route else builder.with_published(split=weight)
-        )
-    elif stepwise_return.is_weight_in_effect(inputs, builder):
-        smaller = _resize_to_traffic(inputs, builder)
-    else:
-        smaller = builder
+    bounds = sizing.parallel_bounds(inputs.kind, builder.history, state, state.candidate)
+    partition = {name: count * (100 - weight) // 100 for name, count in bounds.counts.items()}
+    goal = Goal(Direction.BACK, to_replicas(bounds.counts, bounds.round_up_candidate(partition)), weight)
+    now = observe_step(inputs, builder)
+    now = replace(now, route=replace(now.route, is_settled=is_weight_in_effect(inputs, builder)))
+    smaller = publish_move(inputs.kind, builder, next_move(now, goal))
     if smaller.state == state:
         return builder
     # The pods that go are no interruption.
@@ -65,19 +67,3 @@ def _replaced_share(inputs: PlanInput, builder: PlanBuilder) -> int:
             given_up = sizes.to_candidate(max(0, sizes.stable - running[name]))
             shares.append(100 * min(given_up, ready.get(name, given_up)) // counts[name])
     return min(shares, default=0)
-
-
-def _resize_to_traffic(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Leave the candidate the replicas that its traffic needs, and give stable the others."""
-    state = builder.state
-    bounds = sizing.parallel_bounds(inputs.kind, builder.history, state, state.candidate)
-    partition = dict(state.partition or {})
-    for name in partition.keys() & bounds.counts.keys():
-        count = bounds.counts[name]
-        partition[name] = max(partition[name], count - state.published.replicas_for_traffic(count))
-    partition = dict(bounds.round_up_candidate(partition))
-    stable = graphs.replicas_of(state, state.stable)
-    for name in stable.keys() & partition.keys():
-        stable[name] = max(stable[name], Sizes.of(inputs.kind, state, name).to_stable(partition[name]))
-    builder = builder.with_partition(partition, state.lowest_partition or partition)
-    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable))

@@ -1,9 +1,10 @@
 """Planner bugs that only show on a full cluster, with models that load slowly."""
 
+from gitops_rollout.rollout.allocation import return_limits
 from gitops_rollout.rollout.phases.observation import checks, health
 from gitops_rollout.rollout.phases.source_spec import resizing
 from gitops_rollout.rollout.strategies.parallel import next_gate, no_surge
-from gitops_rollout.rollout.traffic import rounds, stepwise_return
+from gitops_rollout.rollout.traffic import rounds
 from gitops_rollout.simulate.faults import Faults
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
@@ -73,17 +74,17 @@ CAPACITY_MUTATIONS = {
         script=_run_checked_rounds,
     ),
     "an abort moves all traffic or none": Mutation(
-        stepwise_return,
-        "_weight_left",
-        lambda _real: lambda _inputs, builder, _ready: builder.state.published.traffic_percent,
+        return_limits,
+        "weight_beyond_stable",
+        lambda _real: lambda now, _goal: now.route.weight,
         SENTENCES["abort-uses-ready-stable"],
         policy="init",
         script=_script("", 4, abort_at=100),
     ),
     "an aborted candidate keeps its GPUs": Mutation(
-        stepwise_return,
-        "shrink_candidate",
-        lambda _real: lambda _inputs, builder: builder,
+        return_limits,
+        "candidate_need",
+        lambda _real: lambda now, _goal: now.candidate.published,
         SENTENCES["abort-frees-gpus"],
         policy="init",
         script=_script(SURGE_ONE, 1, abort_at=50),

@@ -6,9 +6,10 @@ from typing import Any
 from gitops_rollout.kinds.dynamograph.rendering import parallel as parallel_graphs
 from gitops_rollout.output.render import workload
 from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.allocation import limits, publish
 from gitops_rollout.rollout.phases.observation import advance
 from gitops_rollout.rollout.state.facts import Answer, FactType, Observation
-from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
+from gitops_rollout.rollout.strategies.parallel import lifecycle
 from gitops_rollout.rollout.traffic import draining
 from gitops_rollout.rollout.transitions import Transition
 from tests.simulate.support.mutations import Mutation
@@ -19,12 +20,12 @@ def _named_after_the_workload(_real: Any) -> Any:
 
 
 def _needs_no_replicas(real: Any) -> Any:
-    return lambda kind, history, state, **_kwargs: dict.fromkeys(real(kind, history, state), 0)
+    return lambda now, **options: dict.fromkeys(real(now, **options), 0)
 
 
 def _caps_prefill_at_one(real: Any) -> Any:
-    def replicas(kind: Any, history: Any, state: Any, partition: Any) -> dict[str, int]:
-        counts: dict[str, int] = real(kind, history, state, partition)
+    def replicas(size: Any, partition: Any) -> dict[str, int]:
+        counts: dict[str, int] = real(size, partition)
         return {name: min(count, 1) if name == "Prefill" else count for name, count in counts.items()}
 
     return replicas
@@ -57,13 +58,15 @@ def _unknown_is_a_yes(_real: Any) -> Any:
 
 
 def _ignores_candidate_readiness(_real: Any) -> Any:
-    return lambda _kind, _history, _state, partition: dict(partition)
+    return lambda now, replicas: {
+        name: now.candidate.wanted[name] - count for name, count in replicas.items()
+    }
 
 
 GRAPH_MUTATIONS = {
     "stable gives up what the candidate does not answer yet": Mutation(
-        sizing,
-        "stable_replicas_after_step",
+        limits,
+        "unrouted_stable",
         _ignores_candidate_readiness,
         "without a route, the desired replicas minus maxUnavailable stay ready",
         policy="parallel-main",
@@ -95,8 +98,8 @@ GRAPH_MUTATIONS = {
         faults="none",
     ),
     "stable shrinks below what its requests need": Mutation(
-        sizing,
-        "stable_replicas_needed",
+        limits,
+        "stable_need",
         _needs_no_replicas,
         "a graph keeps the replicas that its traffic needs",
         policy="new-graph",
@@ -104,15 +107,15 @@ GRAPH_MUTATIONS = {
         also=("components-cover-traffic-share", "every-component-serves"),
     ),
     "prefill does not grow with decode": Mutation(
-        sizing,
-        "candidate_replicas",
+        publish,
+        "to_replicas",
         _caps_prefill_at_one,
         "prefill and decode of a candidate grow in proportion",
         policy="new-graph",
         faults="none",
     ),
     "stable is not made whole before its requests come back": Mutation(
-        sizing,
+        draining,
         "graphs_with_full_stable",
         lambda _real: lambda _kind, _history, state: state.graphs,
         "a commit changes the workload or its route, never both",

@@ -8,9 +8,10 @@ from gitops_rollout.kinds.modelserving import guarantees
 from gitops_rollout.kinds.modelserving.revision import controls
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.strategies.ordinals import partition, scaling
-from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
+from gitops_rollout.rollout.strategies.parallel import lifecycle, next_gate
 from tests.simulate.support.mutations import Mutation
 
 _ENDS = "every rollout ends once faults stop and its gates are merged"
@@ -77,7 +78,7 @@ VERSION_MUTATIONS = {
         faults="none",
     ),
     "what a gate saw is not kept": Mutation(
-        sizing,
+        next_gate,
         "with_confirmed_split",
         lambda _real: lambda _kind, _history, state: state,
         _ENDS,
@@ -85,9 +86,9 @@ VERSION_MUTATIONS = {
         faults="none",
     ),
     "no room is made where there is none": Mutation(
-        sizing,
-        "_stable_minimum",
-        lambda _real: lambda _kind, _history, _state, _name, budget: budget.count,
+        limits,
+        "_count_kept_in_round",
+        lambda _real: lambda _now, _name, rounds: rounds.count,
         _ENDS,
         policy="no-room-v1.0",
         faults="none",

@@ -14,14 +14,13 @@ from gitops_rollout.gates.text.context import (
     describe_acceptance,
 )
 from gitops_rollout.gates.text.next_merge import needs_merge
-from gitops_rollout.gates.text.pod_impact import stable_replicas_making_room
+from gitops_rollout.gates.text.pod_impact import list_stable_losses, stable_replicas_making_room
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
-from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 
 
@@ -78,22 +77,11 @@ def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
 
 def _stable_scale_down_lines(context: GateContext, gate: Gate) -> list[str]:
     """List the replicas that stable loses in a step: without a route, or without surge."""
-    kind, history, state = context.kind, context.history, context.state
-    stable_replicas = stable_replicas_making_room(context, gate)
-    if sizing.is_unrouted(kind, state):
-        # Merging confirms that the candidate's current replicas serve, so count their share of the traffic.
-        confirmed = (
-            sizing.with_confirmed_split(kind, history, state)
-            if state.phase is RolloutPhase.ROLLING_OUT
-            else state
-        )
-        stable_replicas = sizing.stable_replicas_after_step(kind, history, confirmed, gate.partition or {})
-    current = {**stable_counts(kind, state), **graphs.replicas_of(state, state.stable)}
+    state = context.state
     return [
-        f"- {graphs.graph_name_of(state, state.stable, component) or state.stable} then keeps {count} "
-        f"of its {current[component]} {'replicas' if component == WHOLE else component}"
-        for component, count in sorted(stable_replicas.items())
-        if count < current[component]
+        f"- {graphs.graph_name_of(state, state.stable, component) or state.stable} then keeps {after} "
+        f"of its {before} {'replicas' if component == WHOLE else component}"
+        for component, (before, after) in list_stable_losses(context, gate).items()
     ]
 
 

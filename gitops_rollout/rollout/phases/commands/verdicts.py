@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.rollout.allocation.publish import publish_traffic
 from gitops_rollout.rollout.phases import due_gate
 from gitops_rollout.rollout.phases.observation import checks
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -80,7 +81,7 @@ def record_verdict(inputs: PlanInput, builder: PlanBuilder, command: Command) ->
         and builder.state.published.traffic_percent > before.published.traffic_percent
     ):
         # A weight that was merged since the last pass is not in the route yet, and now must not get there.
-        builder = builder.with_published(header=before.published.header, weight=before.published.weight)
+        builder = publish_traffic(builder, before.published.weight, header=before.published.header)
     return _store(inputs, builder, verdict)
 
 

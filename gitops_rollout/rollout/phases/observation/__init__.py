@@ -6,6 +6,6 @@ rollback is broken. `router_updates` records new router policy versions. Observa
 nothing here contacts a cluster.
 
 `start_errors` tells a pod that cannot start from a slow one. `waiting_for_room` postpones a rollout whose
-wait does harm, and `idle_replicas` keeps traffic on replicas that are ready. `autoscaler` and
-`planned_totals` follow the replica counts of an autoscaler and of Dynamo's planners.
+wait does harm. `protection` responds to lost pods, and `idle_replicas` keeps ready ones at work. `autoscaler`
+and `planned_totals` follow the replica counts of an autoscaler and of Dynamo's planners.
 """

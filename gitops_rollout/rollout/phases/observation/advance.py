@@ -15,7 +15,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation import (
@@ -23,6 +23,7 @@ from gitops_rollout.rollout.phases.observation import (
     checks,
     health,
     idle_replicas,
+    protection,
     router_updates,
     soak,
     stuck_rollback,
@@ -40,15 +41,11 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Fact
 from gitops_rollout.rollout.state.gate import DELETE, Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
-from gitops_rollout.rollout.state.ready_replicas import ready_units
-from gitops_rollout.rollout.state.router_state import is_router_change, is_stable_unbound
+from gitops_rollout.rollout.state.router_state import is_router_change
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.strategies import graphs, pacing
+from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered
-from gitops_rollout.rollout.strategies.own_sizes import Sizes
-from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing, stable_capacity
-from gitops_rollout.rollout.traffic.routing import is_candidate_alone
+from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds
 
 _SUCCESSOR_DELAY = timedelta(minutes=2)
 """The time in which an offer is usually synced, and its automatic gate merged."""
@@ -82,16 +79,16 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
     if _is_successor_imminent(inputs, builder, gate):
         return _take_gate_if_ready(inputs, builder, gate)
     # In order of urgency. Each but the last returns None if it has nothing to do.
+    move = protection.find_protection(inputs, builder)
     return (
-        _take_traffic_back(inputs, builder)
+        protection.relieve_candidate(inputs, builder, move)
         or autoscaler.follow_group_count(inputs, builder, gate)
-        or _lower_weight(inputs, builder)
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))
         or pacing.pause_step(inputs, builder)
         or idle_replicas.reuse_last_replicas(inputs, builder, gate)
-        or idle_replicas.divert_from_dead_stable(inputs, builder)
+        or protection.support_stable(inputs, builder, move)
         or idle_replicas.end_stalled_round(inputs, builder)
         or idle_replicas.end_stalled_replacement(inputs, builder)
         or waiting_for_room.postpone_if_harmful(inputs, builder)
@@ -166,80 +163,6 @@ def _take_gate_if_ready(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
         if too_soon or not timing.gate_timing(inputs, builder, gate).may_open
         else _take_proven_gate(inputs, builder, gate)
     )
-
-
-def _take_traffic_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
-    """Take all traffic from a candidate that cannot be reached, if stable can serve it; else None."""
-    state, observation = builder.state, inputs.observation
-    if not builder.rolling_out or not state.published.has_traffic:
-        return None
-    if state.candidate not in observation.unreachable:
-        return None
-    if (
-        stable_capacity.is_published_empty(inputs, builder)
-        or stable_capacity.why_stable_cannot_serve(inputs, builder)
-        or is_stable_unbound(state)
-    ):
-        return None
-    message = f"the gateway cannot reach the backend of {state.candidate}: its traffic returns to stable"
-    return builder.with_published(header=None, weight=None).note("BACKEND_UNREACHABLE", message)
-
-
-def _lower_weight(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
-    """Lower the candidate's weight, without a gate, to what its ready replicas can carry; else None.
-
-    Example: the candidate has 2 of 4 replicas and a weight of 50. One of them fails, so the weight falls to
-    25. The weight stays if stable could not take the traffic back.
-    """
-    state, weight = builder.state, builder.state.published.weight or 0
-    counts = inputs.kind.counts(state.accepted.controls)
-    ready, stable_ready = (
-        ready_units(inputs.kind, state.accepted.controls, inputs.observation, revision)
-        for revision in (state.candidate or "", state.stable)
-    )
-    if not ready or not weight or builder.rolling_back or is_candidate_alone(state, counts):
-        return None
-    if state.published.diverted:
-        return None
-    # If both revisions share one object, `splits` holds how many of each component's replicas are published
-    # as stable and how many as the candidate.
-    one_object = strategy_of(inputs.kind).one_object
-    splits = routing.component_splits(inputs.kind, builder.history, state) if one_object else {}
-    if (
-        state.stable in inputs.observation.unreachable
-        or unhealthy_stable.is_stable_down(inputs, builder)
-        or any(split.candidate and not split.stable for split in splits.values())
-    ):
-        return None  # stable could not serve the traffic either
-    # A component with all of its replicas ready can carry the weight: that was checked when it was set.
-    published = graphs.replicas_of(state, state.candidate)
-    published |= {name: split.candidate for name, split in splits.items()}
-    if one_object and builder.policy.replicas_from is ReplicasFrom.CLUSTER:  # the splits are percentages
-        desired = inputs.observation.desired_replicas.get(state.candidate or "", {})
-        published = dict.fromkeys(published, max(desired.values(), default=0)) if desired else published
-    # A planner that removes workers has seen that the others carry the traffic.
-    for graph in graphs.graphs_of(state, state.candidate):
-        for name, live in inputs.observation.planned_counts.get(graph.name, {}).items():
-            published[name] = min(published.get(name, live.replicas), live.replicas)
-    degraded = [name for name in ready if name not in published or ready[name] < published[name]]
-    # A round without surge has set the weight for stable's new size, which may not be applied yet.
-    kept = graphs.replicas_of(state, state.stable) if builder.policy.capacity.forbids_surge else {}
-    stable_ready = {name: min(count, kept.get(name, count)) for name, count in stable_ready.items()}
-    for name, count in stable_ready.items():
-        stable_ready[name] = Sizes.of(inputs.kind, state, name).to_candidate(count, round_up=True)
-    # Each share is the candidate's ready replicas as a percentage of the component's desired count. min()
-    # covers a shortage on both sides: with 4 desired but only 1 ready on each revision, they share the
-    # overload evenly, at 50 % instead of 25 %.
-    shares = [
-        100 * ready[name] // min(counts[name], ready[name] + stable_ready.get(name, counts[name]))
-        for name in degraded
-        if counts.get(name) and (ready[name] or stable_ready.get(name, 1))
-    ]
-    max_weight = min(shares, default=weight)
-    if max_weight >= weight:
-        return None
-    message = f"fewer of its replicas are ready: its traffic falls from {weight} % to {max_weight} %"
-    return builder.with_published(weight=max_weight or None).note("SHARE_LOWERED", message)
 
 
 def missing_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> tuple[Fact, ...]:

@@ -14,6 +14,7 @@ from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts, with_own_totals
 from gitops_rollout.kinds.autoscalers.targets import scale_target_name
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.publish import publish_replicas, publish_traffic, publish_weight
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state import live_groups
@@ -99,9 +100,9 @@ def _lower_excess_traffic(builder: PlanBuilder) -> PlanBuilder | None:
     max_weight = live_groups.max_weight(builder.state)
     if max_weight == 0 and (published.traffic_percent > 0 or published.header):
         # Without a group, it cannot answer the requests with the canary header either.
-        builder = builder.with_published(header=None, weight=None)
+        builder = publish_traffic(builder, 0, header=False)
     elif published.traffic_percent > max_weight:
-        builder = builder.with_published(weight=max_weight)
+        builder = publish_weight(builder, max_weight)
     else:
         return None
     message = f"the autoscaler has left it fewer groups: its traffic falls to {max_weight} %"
@@ -215,7 +216,7 @@ def _scale_step(inputs: PublishedPlanInput, builder: PlanBuilder, controls: Obje
     builder = builder.with_partition(before.partition or {}, before.lowest_partition or {})
     # Stable has no autoscaler now and cannot grow. An abort must know that it is short of replicas.
     stable_counts = graphs.replicas_of(before, before.stable)
-    return builder.with_state(graphs=graphs.graphs_with_replicas(builder.state, before.stable, stable_counts))
+    return publish_replicas(builder, before.stable, stable_counts, is_complete=True)
 
 
 def _estimate_before_steps(total: int, live: LiveScale) -> tuple[int, Demand]:

@@ -1,7 +1,4 @@
-"""Keep ready replicas from staying idle, and requests from going to a revision without any.
-
-Each function returns None if it has nothing to do.
-"""
+"""Keep ready replicas from staying idle. Each function returns None if it has nothing to do."""
 
 from dataclasses import replace
 
@@ -9,81 +6,26 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.allocation.model import Action, Direction, Goal
+from gitops_rollout.rollout.allocation.next_move import next_move
+from gitops_rollout.rollout.allocation.observe import observe_step
+from gitops_rollout.rollout.allocation.publish import publish_move
 from gitops_rollout.rollout.phases import due_gate, timing
-from gitops_rollout.rollout.phases.observation import checks, unhealthy_stable
+from gitops_rollout.rollout.phases.observation import checks
 from gitops_rollout.rollout.phases.unattended import decide_unattended
 from gitops_rollout.rollout.state import clocks, external_checks
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import CheckState
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.ready_replicas import ready_units
-from gitops_rollout.rollout.state.router_state import is_stable_unbound, manages_routers
+from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic import rounds, stable_capacity
+from gitops_rollout.rollout.traffic import rounds
 
 _LONG_HOLDS = (HoldKind.WINDOW, HoldKind.FREEZE, HoldKind.ENVIRONMENT)
-
-
-def divert_from_dead_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
-    """Send all traffic to the candidate while stable has no ready pod, and back when it has recovered.
-
-    This approves no step: gates and soaks still use the weight from before the diversion.
-    """
-    state = builder.state
-    published = state.published
-    if not builder.rolling_out or not state.has_route or manages_routers(state):
-        return None
-    if published.diverted:
-        if not _has_stable_recovered(inputs, builder) or not timing.has_settled(inputs, builder):
-            return None
-        return replace(builder, state=rounds.without_diversion(state))
-    is_dead = unhealthy_stable.is_stable_down(inputs, builder) and bool(
-        stable_capacity.why_stable_cannot_serve(inputs, builder)
-    )
-    if not is_dead or published.weight == 100 or stable_capacity.is_published_empty(inputs, builder):
-        return None
-    if not _may_take_all_traffic(inputs, builder):
-        return None
-    message = f"stable {state.stable} has no ready pod: the candidate gets all traffic until it has"
-    return replace(builder, state=rounds.with_diversion(state)).note("STABLE_UNHEALTHY", message)
-
-
-def _has_stable_recovered(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    state = builder.state
-    if inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES:
-        return True
-    is_counted = state.stable in inputs.observation.serving_replicas
-    can_serve = is_counted and not stable_capacity.why_stable_cannot_serve(inputs, builder)
-    return can_serve and stable_capacity.can_stable_take_over(inputs, builder)
-
-
-def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the candidate serves, and has passed its probe or has users' requests already."""
-    state = builder.state
-    candidate = state.candidate or ""
-    ready = ready_units(inputs.kind, state.accepted.controls, inputs.observation, candidate)
-    doubts = (HoldKind.POLICY_NOT_ATTACHED, HoldKind.CLUSTER_UNREACHABLE)
-    if not ready or not stable_capacity.is_candidate_needed(inputs, builder):
-        return False
-    if any(map(inputs.desired.find_hold, doubts)) or inputs.desired.route_obstructed:
-        return False
-    found = external_checks.external_checks(state, None)
-    if any(check.state is CheckState.FAILED for check in found):
-        return False
-    if state.published.weight:
-        return True
-    due = [check for check in found if check.state is not CheckState.EARLY]
-    is_probed = any(check.is_probe for check in due) and all(check.verdict for check in due)
-    may_serve = builder.approvals.loss in (None, ApprovalLoss.ANSWERS_CHANGED)  # other answers beat none
-    is_approved = state.rejected is None and may_serve and not inputs.desired.objection
-    is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
-    is_reachable = not inputs.observation.missing(transitions.soak_facts(state))
-    return is_probed and is_approved and is_reachable and not is_blocked
 
 
 def reuse_last_replicas(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanBuilder | None:
@@ -97,10 +39,12 @@ def reuse_last_replicas(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     if not is_held and not _has_failed_check(inputs, builder, gate):
         return None
     share = rounds.carried_share(inputs.kind, state)
-    if not share or stable_capacity.why_stable_cannot_serve(inputs, builder):
+    now = observe_step(inputs, builder)
+    move = next_move(now, Goal(Direction.BACK, now.candidate.published, share))
+    if not share or move.action is not Action.LOWER_WEIGHT:
         return None
     message = f"stable's last replicas must stay, so the candidate's traffic falls to {share} %"
-    return builder.with_published(weight=share).note("SHARE_LOWERED", message)
+    return publish_move(inputs.kind, builder, move).note("SHARE_LOWERED", message)
 
 
 def _has_failed_check(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:

@@ -12,6 +12,12 @@ from enum import StrEnum
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.publish import (
+    publish_traffic,
+    publish_weight,
+    with_diversion,
+    without_diversion,
+)
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
@@ -163,7 +169,7 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     """Record an approval and apply its gate to the state."""
     is_diverted = bool(builder.state.published.diverted)
     room = rounds.find_room_use(inputs.kind, builder.history, builder.state, gate)
-    builder = replace(builder, state=rounds.without_diversion(builder.state), approved=approval, room=room)
+    builder = replace(builder, state=without_diversion(builder.state), approved=approval, room=room)
     # `unprotected` deletes whatever has lost its prune protection: the workload during a deletion, and
     # otherwise the route.
     deletes_route = gate.step == gates.UNPROTECTED and builder.state.withdraw is None
@@ -184,7 +190,7 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     else:
         builder = _apply_step_gate(inputs, _resume(builder), gate)
     if is_diverted and builder.rolling_out:
-        builder = replace(builder, state=rounds.with_diversion(builder.state))
+        builder = replace(builder, state=with_diversion(builder.state))
     return replace(builder, state=own_sizes.with_current_counts(inputs.kind, builder.state))
 
 
@@ -248,7 +254,7 @@ def _apply_traffic_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gat
     """Publish the approved header and weight, and start the step's soak."""
     weight = rounds.weight_to_publish(inputs.kind, builder.state, gate)
     builder = builder.with_state(since=replace(builder.state.since, proven=format_timestamp(inputs.now)))
-    return builder.with_published(header=gate.header or None, weight=weight or None, step=gate.base_step)
+    return publish_traffic(builder, weight, header=gate.header).with_published(step=gate.base_step)
 
 
 def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
@@ -268,7 +274,7 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     )
     weight = strategy.weight_during(inputs.kind, builder.history, state, gate)
     if weight > (state.published.weight or 0):
-        return builder.with_published(weight=weight, step=gate.step)
+        return publish_weight(builder, weight).with_published(step=gate.step)
     if pacing.is_later_round(state, gate) or (not strategy.one_object and state.published.step == gate.step):
         return builder  # a further round of a step whose traffic has begun to move
     bounds = replica_bounds(inputs.kind, builder.history, state)

@@ -15,6 +15,7 @@ revision's routers may use.
 from dataclasses import replace
 
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.publish import publish_split, publish_traffic
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -136,8 +137,5 @@ def _lower_traffic_to_approval(
                 inputs.kind, builder.history, builder.state, completed_steps[-1].traffic
             )
             header, weight = traffic.header, traffic.weight or 0
-    return builder.with_published(
-        header=(bool(published.header) and header) or None,
-        weight=min(published.weight or 0, weight) or None,
-        split=None,
-    )
+    builder = publish_traffic(builder, min(published.weight or 0, weight), header=published.header and header)
+    return publish_split(builder, 0)

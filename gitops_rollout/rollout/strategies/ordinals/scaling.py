@@ -11,6 +11,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.publish import publish_traffic
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import everything_approved
@@ -81,7 +82,7 @@ def lower_traffic_before_scaling(
     header, weight = bool(published.header) and max_weight > 0, min(published.weight or 0, max_weight)
     if (header, weight) == (bool(published.header), published.weight or 0):
         return builder, False
-    builder = builder.with_published(header=header or None, weight=weight or None)
+    builder = publish_traffic(builder, weight, header=header)
     if scales_down:
         builder = draining.start_wait(inputs, builder)
     return builder, True

@@ -1,7 +1,7 @@
 """The parallel (blue/green) strategy: one object for each revision.
 
-`strategy` defines `Parallel`. `creation` names the candidate's object, `next_gate` orders the gates, and
-`lifecycle` grows and shuts down the objects. `sizing` holds the arithmetic, and `manual_edits` handles
+`strategy` defines `Parallel`. `creation` names the candidate's object, `next_gate` turns a move into a gate,
+and `lifecycle` shuts the objects down. `sizing` finds the components to divide, and `manual_edits` handles
 replica counts that users changed on the output branch. `no_surge` and `downtime` are for a cluster without
 spare GPUs, and `capacity_change` resizes a running step. `surge` forecasts the most extra pods and GPUs.
 """

@@ -17,6 +17,20 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation import limits, refit
+from gitops_rollout.rollout.allocation.describe import describe, to_replicas
+from gitops_rollout.rollout.allocation.next_move import next_move
+from gitops_rollout.rollout.allocation.observe import abort_goal, observe_return
+from gitops_rollout.rollout.allocation.publish import (
+    graphs_after_step,
+    publish_move,
+    publish_replicas,
+    publish_restored_stable,
+    publish_split,
+    publish_step,
+    publish_weight,
+    with_confirmed_split,
+)
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -26,9 +40,9 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.own_sizes import Sizes
 from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
-from gitops_rollout.rollout.traffic import draining, own_routes, stepwise_return
+from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
+from gitops_rollout.rollout.traffic import draining, own_routes
 from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 from gitops_rollout.rollout.traffic.shutdown_order import components_behind_frontends
 
@@ -45,12 +59,10 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _roll_back(inputs, builder)
     if state.is_replacing_load:
         loading = replace(builder.state, offered=state.candidate)
-        sized = sizing.graphs_after_step(inputs.kind, builder.history, loading, state.partition or {})
+        sized = graphs_after_step(inputs.kind, builder.history, loading, state.partition or {})
         return creation.add_offered_graph(inputs, builder.with_state(graphs=sized))
     builder = _shrink_to_approved(inputs, builder)
-    state = builder.state
-    sized = sizing.graphs_after_step(inputs.kind, builder.history, state, state.partition or {})
-    builder = builder.with_state(graphs=sized)
+    builder = publish_step(inputs.kind, builder, builder.state.partition or {})
     # Stable's shutdown ends once the candidate has all traffic and the drain is over.
     if state.published.traffic_percent != 100 or state.since.drain is not None:
         return builder
@@ -102,7 +114,8 @@ def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Roll back: restore stable's replicas, and shut the candidate down once its requests have drained."""
     kind = inputs.kind
     may_have_requests = builder.state.published.has_traffic or builder.state.since.drain is not None
-    builder = stepwise_return.grow_stable(inputs, builder)
+    move = next_move(observe_return(inputs, builder), abort_goal(builder))
+    builder = publish_restored_stable(kind, builder, move.stable)
     candidate = builder.state.candidate
     graph = builder.state.graph(candidate)
     if graph is None:
@@ -156,49 +169,35 @@ def _keep_merged_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
     if builder.history.get(state.candidate) is None:
         return builder  # an unreadable revision is left unchanged
     published = graphs.replicas_of(state, state.candidate)
-    approved = sizing.candidate_replicas(inputs.kind, builder.history, state, state.partition or {})
+    size = sizing.divided_replicas(inputs.kind, builder.history, state, state.candidate)
+    approved = to_replicas(size, state.partition or {})
     merged = {name: max(count, published.get(name, 0)) for name, count in approved.items()}
-    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.candidate, merged))
+    return publish_replicas(builder, state.candidate, merged)
 
 
 def shrink_stable(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
     """Apply a `drained` gate: scale stable to what its traffic needs, or shut it down if it gets none."""
-    state = sizing.with_confirmed_split(inputs.kind, builder.history, builder.state)
+    state = with_confirmed_split(inputs.kind, builder.history, builder.state)
     builder = replace(builder, state=state)
     if state.graph(state.stable) is None:
         return builder
     stable_replicas = gate.stable_replicas or {}
     if state.published.traffic_percent == 100 and not any(stable_replicas.values()):
         return _begin_shutdown(inputs, builder, state.stable)
-    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable_replicas))
+    return publish_replicas(builder, state.stable, stable_replicas)
 
 
 def shrink_stable_for_step(inputs: PlanInput, builder: PlanBuilder, partition: Thresholds) -> PlanBuilder:
-    """Without a route or without surge, scale stable down as the candidate takes a step.
-
-    Approving a step confirms that the candidate's earlier replicas serve, so stable no longer needs to cover
-    them. See `stable_replicas_after_step`.
-    """
+    """Without a route or without surge, scale stable down as the candidate takes a step."""
     kind, history, state = inputs.kind, builder.history, builder.state
-    if state.is_replacing_load:
-        return builder.with_state(graphs=sizing.graphs_after_step(kind, history, state, partition))
-    if not sizing.is_unrouted(kind, state):
-        if not no_surge.find_budgets(kind, state):
-            return builder
-        return builder.with_state(graphs=sizing.graphs_after_step(kind, history, state, partition))
-    if no_surge.needs_last_replicas(kind, state, partition):
-        builder = builder.with_published(split=100)
-        state = builder.state
-        if any(
-            components_stopped_last(inputs, builder, graph) for graph in graphs.graphs_of(state, state.stable)
-        ):
-            return _begin_shutdown(inputs, builder, state.stable)
-    elif state.phase is RolloutPhase.ROLLING_OUT:
-        state = sizing.with_confirmed_split(kind, history, state)
-    after = sizing.stable_replicas_after_step(kind, history, state, partition)
-    return replace(
-        builder, state=replace(state, graphs=graphs.graphs_with_replicas(state, state.stable, after))
-    )
+    if state.is_replacing_load or not sizing.is_unrouted(kind, state):
+        return publish_step(kind, builder, partition)
+    move = step_move(kind, history, state, partition)
+    builder = publish_split(builder, move.weight)
+    stable_graphs = graphs.graphs_of(state, state.stable)
+    if move.weight == 100 and any(components_stopped_last(inputs, builder, graph) for graph in stable_graphs):
+        return _begin_shutdown(inputs, builder, state.stable)
+    return publish_replicas(builder, state.stable, move.stable)
 
 
 def _begin_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> PlanBuilder:
@@ -291,79 +290,41 @@ def lower_weight_before_scaling(
         or is_candidate_alone(builder.state, inputs.kind.counts(new_controls))
     ):
         return builder, False
-    max_weight = sizing.max_candidate_weight(inputs.kind, builder.history, after.state)
+    max_weight = limits.max_weight(describe(inputs.kind, builder.history, after.state))
     if published.weight is None or published.weight <= max_weight:
         return builder, False
-    return builder.with_published(weight=max_weight or None), True
+    return publish_weight(builder, max_weight), True
 
 
 def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) -> PlanBuilder:
     """Accept new replica counts. The current step still applies, and stable keeps what its traffic needs."""
     kind, state, history = inputs.kind, builder.state, builder.history
-    after = replace(state, accepted=replace(state.accepted, controls=new_controls))
-    builder = replace(builder, state=after)
+    builder = builder.with_state(accepted=replace(state.accepted, controls=new_controls))
     if state.candidate is None or state.partition is None:
         return builder
     partition = _rescaled_partition(kind, builder, state)
     builder = builder.with_partition(partition, state.lowest_partition or partition)
     if builder.rolling_out and state.published.split is not None:
         # A candidate that does not grow with the count covers less of it, and stable must make up for that.
-        share = sizing.max_candidate_share(kind, history, builder.state, partition)
-        builder = builder.with_published(split=min(state.published.split, share) or None)
-    graph, full_size = state.graph(state.stable), sizing.full_replicas(kind, history, after, state.stable)
-    stays_stopped = state.runs_candidate and state.runs_without_stable
+        share = with_confirmed_split(kind, history, builder.state).published.traffic_percent
+        builder = publish_split(builder, min(state.published.split, share))
+    graph = state.graph(state.stable)
     # Without recorded replicas, stable follows the source's counts anyway.
-    if graph is None or graph.replicas is None or stays_stopped:
+    if graph is None or graph.replicas is None or (state.runs_candidate and state.runs_without_stable):
         return builder
-    old_full_size = sizing.full_replicas(kind, history, state, state.stable)
-    running = {**old_full_size, **graphs.replicas_of(state, state.stable)}
-    minimum = sizing.stable_replicas_needed(kind, history, builder.state)
-    retired = graphs.retired_components(state, state.stable)
-    # A component of stable that was at full size follows the new count. One that has shrunk keeps its size,
-    # capped at the new count, but gets at least the `minimum` that stable's traffic needs.
-    replicas = {
-        name: count
-        if running.get(name, count) >= old_full_size.get(name, count)
-        else max(minimum.get(name, 0), min(running[name], count))
-        for name, count in full_size.items()
-    }
-    if builder.rolling_out and not state.published.diverted:
-        # Replicas beyond stable's share would load their model only for the next gate to remove them.
-        needed = sizing.stable_replicas_needed(kind, history, builder.state, allow_unavailable=False)
-        for name in needed.keys() & running.keys():
-            replicas[name] = min(replicas[name], max(running[name], needed[name]))
+    replicas = refit.scale_stable(
+        describe(kind, history, state).stable,
+        describe(kind, history, builder.state),
+        is_giving_way=builder.rolling_out and not state.published.diverted,
+    )
     # A graph that is being removed is not scaled.
-    replicas |= {name: count for name, count in running.items() if name in retired}
-    builder = builder.with_state(graphs=graphs.graphs_with_replicas(builder.state, state.stable, replicas))
+    running = graphs.replicas_of(state, state.stable)
+    retired = {name: running[name] for name in graphs.retired_components(state, state.stable)}
+    full_size = sizing.full_replicas(kind, history, builder.state, state.stable)
+    builder = publish_replicas(builder, state.stable, {**full_size, **replicas, **retired}, is_complete=True)
     if not builder.rolling_out:
         return builder
-    return _fit_surge(kind, builder)
-
-
-def _fit_surge(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
-    """After scaling, keep both revisions together within `capacity.maxSurge`.
-
-    Stable first gives up what its traffic does not need. Then the candidate gets only the room that is
-    left, and the rest of its step follows like that of any step that does not fit at once.
-
-    For example, the user scales from 4 to 6 at a 50% step with `maxSurge: 1`. Stable needs 5 replicas until
-    that step is confirmed, so the candidate stays at 2.
-    """
-    history, state = builder.history, builder.state
-    counts, partition = kind.counts(state.accepted.controls), dict(state.partition or {})
-    stable = graphs.replicas_of(state, state.stable)
-    needed = sizing.stable_replicas_needed(kind, history, state)
-    for name, wanted in sizing.candidate_replicas(kind, history, state, partition).items():
-        max_surge = sizing.component_surge(kind, state, name)
-        if max_surge is None or name not in needed or name not in stable:
-            continue
-        limit = counts[name] + max_surge
-        sizes = Sizes.of(kind, state, name)
-        stable[name] = min(stable[name], max(needed[name], sizes.to_stable(limit - wanted)))
-        partition[name] = counts[name] - min(wanted, max(1, limit - sizes.to_candidate(stable[name])))
-    partition = dict(replica_bounds(kind, history, state).round_up_candidate(partition))
-    builder = builder.with_partition(partition, state.lowest_partition or partition)
-    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, stable))
+    return publish_move(kind, builder, refit.fit_new_counts(describe(kind, history, builder.state)))
 
 
 def _rescaled_partition(kind: Kind, builder: PlanBuilder, before: State) -> Thresholds:

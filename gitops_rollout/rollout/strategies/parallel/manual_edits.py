@@ -16,6 +16,7 @@ from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import ParallelObjects
+from gitops_rollout.rollout.allocation.describe import to_replicas
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.strategies.parallel import lifecycle, sizing
@@ -40,7 +41,7 @@ def read_edited_partition(
         for name, number in kind.read_partition(edited, state.accepted.controls).items()
         if name in current
     }
-    replicas = sizing.candidate_replicas(kind, builder.history, state, partition)
+    replicas = to_replicas(sizing.divided_replicas(kind, builder.history, state, state.candidate), partition)
     controls = kind.parallel.with_replicas(state.accepted.controls, {**(graph.replicas or {}), **replicas})
     return partition, kind.without_counts(controls, autoscaled)
 

@@ -1,49 +1,17 @@
-"""The arithmetic of `capacity.maxSurge: 0`, where the candidate only gets replicas that stable gives up.
-
-With 4 replicas, `maxUnavailable: 1` and a route, a step to 100% goes through these rounds:
-
-    stable   candidate   the candidate's weight while its new replica loads, and afterwards
-    3        1           0     25
-    2        2           33    50
-    1        3           66    100, because stable's last replica can only stop when it has no traffic
-    0        4           100   100
+"""Find the components that `capacity.maxSurge: 0` replaces in rounds, and the size of those rounds.
 
 A component that is too small to be divided, such as a single frontend, surges instead.
 """
 
-from dataclasses import dataclass
-
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.allocation.model import Round
 from gitops_rollout.rollout.state.gate import changes_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.own_sizes import Sizes
 
 
-@dataclass(frozen=True, slots=True)
-class Budget:
-    """The limits of a component whose replicas move from one revision to the other, in new replicas."""
-
-    count: int
-    unavailable: int
-    """How many replicas may be moving at once."""
-    smallest: int
-    """The room that stable needs to serve."""
-
-    def is_last_round(self, candidate: int) -> bool:
-        """Return whether the candidate can only grow if stable stops."""
-        return self.count - candidate <= self.smallest
-
-    def fits_one_round(self, candidate: int) -> bool:
-        """Return whether all of stable's remaining replicas may be missing at once."""
-        return self.count - candidate <= max(self.unavailable, self.smallest)
-
-    def stable_minimum(self, replaced: int) -> int:
-        """Return the replicas that stable keeps when the candidate does the work of `replaced` others."""
-        return max(self.smallest, self.count - replaced - self.unavailable)
-
-
-def find_budgets(kind: Kind, state: State) -> dict[str, Budget]:
+def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
     """Return the budget of each component that is replaced without surge."""
     capacity = state.accepted.parsed_policy.capacity
     # An autoscaler decides by itself when stable shrinks.
@@ -57,11 +25,11 @@ def find_budgets(kind: Kind, state: State) -> dict[str, Budget]:
         smallest = max(1, minimums.get(name, 1))
         kept = Sizes.of(kind, state, name).to_candidate(smallest, round_up=True)
         if state.stops_stable_first:
-            budgets[name] = Budget(count, unavailable=count, smallest=0)
+            budgets[name] = Round(count, unavailable=count, smallest=0)
         elif count >= kept + smallest:
             # A round must be able to start the candidate, to free a replica, and to move 1% of the traffic.
             unavailable = max(capacity.max_unavailable.rounded_down(count), smallest, kept, -(-count // 100))
-            budgets[name] = Budget(count, min(unavailable, count - kept), kept)
+            budgets[name] = Round(count, min(unavailable, count - kept), kept)
     return budgets
 
 

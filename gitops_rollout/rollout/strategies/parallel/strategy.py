@@ -9,6 +9,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.allocation.publish import publish_restored_stable, with_confirmed_split
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
@@ -63,12 +64,10 @@ class Parallel(Ordinals):
         return lifecycle.shrink_stable(inputs, builder, gate)
 
     def stable_restored(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-        return builder.with_state(
-            graphs=sizing.graphs_with_full_stable(inputs.kind, builder.history, builder.state)
-        )
+        return publish_restored_stable(inputs.kind, builder, {})
 
     def share(self, kind: Kind, history: History, state: State) -> int:
-        return sizing.with_confirmed_split(kind, history, state).published.traffic_percent
+        return with_confirmed_split(kind, history, state).published.traffic_percent
 
     def shows(
         self, inputs: PlanInput, builder: PlanBuilder, shown: Object

@@ -1,7 +1,7 @@
 """Forecast the most pods and GPUs that a Parallel rollout requests beyond the workload's own.
 
-The forecast takes the steps on a scratch state with the planner's arithmetic, so it follows weights,
-`capacity` and the source's partitions. Pods that are still terminating are not counted.
+The forecast makes every move of the rollout, so it follows weights, `capacity` and the source's partitions.
+Pods that are still terminating are not counted.
 """
 
 from collections.abc import Collection, Iterator
@@ -10,13 +10,17 @@ from dataclasses import replace
 from gitops_rollout.api.impact import Surge, Verdict
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Policy, Proof
-from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
+from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.own_counts import OwnCounts, list_counts, with_own_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.replica_size import is_resized
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision
+from gitops_rollout.rollout.allocation import limits
+from gitops_rollout.rollout.allocation.describe import describe, to_replicas
+from gitops_rollout.rollout.allocation.model import Action, Allocation, Direction, Division, Goal
+from gitops_rollout.rollout.allocation.next_move import next_move
 from gitops_rollout.rollout.state.gate import rollout_steps
 from gitops_rollout.rollout.state.model import (
     Accepted,
@@ -25,12 +29,10 @@ from gitops_rollout.rollout.state.model import (
     Routed,
     Since,
     State,
-    encode_partition,
 )
-from gitops_rollout.rollout.state.partition_math import build_stages, lowest_partition
-from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.rollout.state.partition_math import build_stages
 from gitops_rollout.rollout.strategies.parallel import downtime, sizing
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.rollout.strategies.parallel.next_gate import step_weight
 
 _OLD, _NEW = "old", "new"
 
@@ -87,14 +89,14 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         if not routers or part.name in routers
     ]
     peak = Surge()
-    for state in _states_after_growth(kind, history, start):
+    for now in _list_allocations(kind, history, start):
         pods = gpus = 0
         for revision, part in parts:
             counts = kind.counts((old if revision == _OLD else new).controls)
             name = WHOLE if WHOLE in counts else part.name
             count = counts.get(name) or 1
             # A component that no step divides runs at its full size in both revisions.
-            running = graphs.replicas_of(state, revision).get(name, count)
+            running = (now.stable if revision == _OLD else now.candidate).published.get(name, count)
             added = running if revision == _NEW else running - count
             pods += part.pods * added // count
             gpus += part.gpus * added // count
@@ -102,46 +104,16 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
     return peak
 
 
-def _states_after_growth(kind: Kind, history: History, state: State) -> Iterator[State]:
-    """Yield the state each time that the candidate has grown, before traffic follows."""
+def _list_allocations(kind: Kind, history: History, state: State) -> Iterator[Allocation]:
+    """Yield the allocation before the first move, and after each."""
     bounds = sizing.parallel_bounds(kind, history, state, _NEW)
-    partition = bounds.initial_partition()
-    state = _grow_candidate(kind, history, state, partition)
-    yield state
+    now = describe(kind, history, state)
+    yield now
     for stage in build_stages(rollout_steps(kind, state), bounds.counts):
-        target, before = bounds.clamp(stage.partition), None
-        while state != before:  # `maxSurge` divides a step into rounds
-            before = state
-            partition = lowest_partition(partition, sizing.limit_to_surge(kind, history, state, target))
-            if sizing.is_unrouted(kind, state):
-                state = sizing.with_confirmed_split(kind, history, state)
-                kept = sizing.stable_replicas_after_step(kind, history, state, partition)
-                state = _shrink_stable(state, kept)
-            state = _grow_candidate(kind, history, state, partition)
-            yield state
-            if not sizing.is_unrouted(kind, state):
-                if stage.step.traffic is not None:
-                    allowed = routing.limit_traffic(kind, history, state, stage.step.traffic).weight or 0
-                    allowed = min(allowed, sizing.max_candidate_share(kind, history, state, target))
-                    weight = max(allowed, state.published.traffic_percent)
-                    state = replace(state, published=replace(state.published, weight=weight))
-                makes_room = sizing.may_use_unavailable(state, partition, target)
-                needed = sizing.stable_replicas_needed(kind, history, state, allow_unavailable=makes_room)
-                needed |= sizing.stable_replicas_beside(kind, history, state, partition)
-                state = _shrink_stable(state, needed)
-            if partition == target:
-                break
-
-
-def _grow_candidate(kind: Kind, history: History, state: State, partition: Thresholds) -> State:
-    return replace(
-        state,
-        graphs=sizing.graphs_after_step(kind, history, state, partition),
-        published=replace(state.published, partition=encode_partition(partition)),
-    )
-
-
-def _shrink_stable(state: State, needed: Thresholds) -> State:
-    running = graphs.replicas_of(state, _OLD)
-    kept = {name: min(count, needed.get(name, count)) for name, count in running.items()}
-    return replace(state, graphs=graphs.graphs_with_replicas(state, _OLD, kept))
+        replicas = to_replicas(bounds.counts, bounds.clamp(stage.partition))
+        goal = Goal(Direction.FORWARD, replicas, step_weight(stage.step), has_begun=True)
+        while (move := next_move(now, goal)).action is not Action.DONE:
+            now = now.with_stable(move.stable).with_candidate(move.candidate).at_weight(move.weight)
+            if now.route.division is Division.NONE:
+                now = now.at_weight(limits.candidate_share(now, move.candidate))
+            yield now

@@ -1,0 +1,115 @@
+"""The arithmetic of an abort: how much traffic stable can take, and which replicas the candidate can spare.
+
+Both follow from the *serving target*: the replicas of both revisions together that must keep serving, counted
+in stable's. With a target of 4 and 3 ready replicas of stable, the candidate keeps 25% and 1 replica.
+"""
+
+from fractions import Fraction
+from math import floor
+
+from gitops_rollout.rollout.allocation.limits import count_surge
+from gitops_rollout.rollout.allocation.model import Allocation, Counts, Goal, Room
+
+
+def weight_beyond_stable(now: Allocation, goal: Goal) -> int:
+    """Return the percentage that stable's ready replicas cannot carry. Its scarcest component decides."""
+    weight = now.route.weight
+    if not now.stable.is_reachable:
+        return weight
+    targets = _serving_targets(now, goal)
+    ready = now.stable.ready
+    names = now.route.components & targets.keys() & ready.keys()
+    carried = min((Fraction(ready[name], targets[name]) for name in names), default=Fraction())
+    if carried >= 1:
+        return 0
+    is_expendable = now.candidate.is_failing or now.budget.accepts_downtime
+    is_smallest = now.candidate.published == _replicas_for(now, dict.fromkeys(targets, 1))
+    if is_expendable and is_smallest and _must_make_room(now, goal):
+        return 0  # even if nothing serves until stable has started
+    return min(weight, max(1, floor(100 * (1 - carried))))
+
+
+def candidate_need(now: Allocation, goal: Goal) -> dict[str, int]:
+    """Return the replicas that the candidate keeps: those of the goal, or else those for its weight."""
+    if goal.replicas:
+        return {name: min(count, goal.replicas[name]) for name, count in now.candidate.published.items()}
+    return _replicas_for(now, _serving_targets(now, goal))
+
+
+def restored_stable(now: Allocation, goal: Goal) -> dict[str, int]:
+    """Return stable's replicas: all that the goal leaves it, or those of the next round.
+
+    An abort ignores the surge, because a pod without room only waits. But the scheduler might give all room
+    to one kind of worker, and stable could not serve. Such a stable grows in rounds. If that has happened
+    without a limit on the surge, that kind gives the room back.
+    """
+    published = now.stable.published
+    if goal.replicas:
+        left = {
+            name: now.sizes(name).to_stable(now.candidate.wanted[name] - count)
+            for name, count in goal.replicas.items()
+        }
+        return {name: max(count, left.get(name, 0)) for name, count in published.items()}
+    replicas = {name: now.stable.wanted[name] for name in published}
+    if not now.budget.regrows_in_rounds:
+        return replicas
+    kept = _replicas_for(now, _policy_targets(now, may_lack=True))
+    for name in replicas.keys() & kept.keys():
+        surge = count_surge(now, name)
+        taken = now.sizes(name).to_stable(kept[name] - (1 if surge is None else surge), round_up=True)
+        room = replicas[name] - taken
+        is_hoarding = surge is None and now.budget.room is Room.FULL
+        replicas[name] = min(replicas[name], room if is_hoarding else max(published[name], room))
+    return replicas
+
+
+def _must_make_room(now: Allocation, goal: Goal) -> bool:
+    return goal.is_urgent and now.budget.room is Room.FULL
+
+
+def _policy_targets(now: Allocation, *, may_lack: bool) -> dict[str, int]:
+    """Return stable's full size, less the replicas that may be unavailable."""
+    targets = {}
+    for name, size in now.stable.wanted.items():
+        limit = now.budget.limits[name]
+        unavailable = limit.unavailable
+        if limit.round is not None:
+            unavailable = now.sizes(name).to_stable(limit.round.unavailable, round_up=True)
+        if size:
+            targets[name] = max(1, size - unavailable) if may_lack else size
+    return targets
+
+
+def _serving_targets(now: Allocation, goal: Goal) -> dict[str, int]:
+    """Return the policy's targets, but no more than is ready, and one replica less if stable needs its room.
+
+    A failing candidate is not worth keeping, so one replica is enough as soon as that helps stable.
+    """
+    budget = now.budget
+    ready = now.stable.ready
+    targets = _policy_targets(now, may_lack=not budget.is_room_contested)
+    is_stable_up = bool(now.stable.capacity)
+    if now.candidate.is_failing and (is_stable_up or budget.room is not Room.FREE or budget.limits_surge):
+        return dict.fromkeys(targets, 1)
+    usable = dict(now.candidate.ready)
+    if _must_make_room(now, goal):
+        for name, count in now.candidate.published.items():
+            usable[name] = min(usable.get(name, count), count - 1)
+        if not is_stable_up:  # the scheduler may have given all room to one kind of worker
+            ready = dict.fromkeys(ready, 0)
+    for name in targets.keys() & usable.keys() & ready.keys():
+        targets[name] = max(1, min(targets[name], ready[name] + now.sizes(name).to_stable(usable[name])))
+    return targets
+
+
+def _replicas_for(now: Allocation, targets: Counts) -> dict[str, int]:
+    """Return the candidate's share of the targets. With any traffic, it keeps one more than are hung."""
+    route = now.route
+    replicas = dict(now.candidate.published)
+    if not route.weight and not route.has_header:
+        return dict.fromkeys(replicas, 0)
+    for name in replicas.keys() & targets.keys():
+        share = -(-now.sizes(name).to_candidate(targets[name], round_up=True) * route.weight // 100)
+        least = max(now.budget.limits[name].smallest, now.candidate.hung.get(name, 0) + 1)
+        replicas[name] = min(replicas[name], max(share, least))
+    return replicas
