@@ -20,9 +20,11 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import is_lower
+from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.strategies.parallel.sizing import divided_replicas
 from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.rollout.traffic.routing import serving_component
 
 
 def candidate_replicas(kind: Kind, history: History, state: State, partition: Thresholds) -> dict[str, int]:
@@ -102,3 +104,14 @@ def divert_from_dead_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuil
     move = find_protection(inputs, builder)
     is_diversion = move is not None and move.action in (Action.DIVERT, Action.END_DIVERSION)
     return support_stable(inputs, builder, move) if is_diversion else None
+
+
+def is_candidate_alone(state: State, counts: Thresholds) -> bool:
+    """Return whether stable is scaled to zero or unbound, so that no traffic can be moved back to it."""
+    graph = state.graph(state.stable)
+    scaled_to_zero = (
+        graph is not None
+        and graph.replicas is not None
+        and not graph.replicas.get(serving_component(state, counts), 1)
+    )
+    return scaled_to_zero or is_stable_unbound(state)

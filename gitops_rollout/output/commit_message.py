@@ -100,6 +100,7 @@ def summarize_transition(
         (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
         (before.is_waking and not after.is_waking, f"start stable {after.stable}: nothing runs"),
         (before.accepted.policy != after.accepted.policy, Wording.POLICY),
+        (_list_faults(before) != _list_faults(after), _describe_stable_health(after)),
         (before.routerPolicy != after.routerPolicy, _describe_router_policy(after)),
         (bool(_describe_parallel_objects(before, after)), _describe_parallel_objects(before, after)),
         (before.since.proven != after.since.proven, _describe_proof(after)),
@@ -504,3 +505,13 @@ def read_trailers(message: str, key: WorkloadKey) -> dict[str, str]:
 def shorten_line(line: str) -> str:
     """Collapse text into one line of about 200 characters at most, with issue-closing keywords disabled."""
     return break_closing_keywords(replace_controls(" ".join(line.split())[:200]))
+
+
+def _list_faults(state: State) -> tuple[object, ...]:
+    return state.lostStable, state.hungStable
+
+
+def _describe_stable_health(state: State) -> str:
+    if state.lostStable:
+        return "stable cannot start: the last step comes next"
+    return "stable has hung pods" if state.hungStable else "stable's pods no longer limit the rollout"

@@ -41,7 +41,10 @@ from gitops_rollout.rollout.phases.commands import baselines, dispatch, rollback
 from gitops_rollout.rollout.phases.observation import advance, autoscaler, stuck_rollback
 from gitops_rollout.rollout.phases.observation.checks import warn_of_low_traffic
 from gitops_rollout.rollout.phases.observation.planned_totals import follow_planners
-from gitops_rollout.rollout.phases.observation.unhealthy_stable import record_broken_stable
+from gitops_rollout.rollout.phases.observation.unhealthy_stable import (
+    record_broken_stable,
+    record_unfit_stable,
+)
 from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manual_edits
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
 from gitops_rollout.rollout.phases.output_branch.orphans import retire_orphans
@@ -85,6 +88,7 @@ PHASES: tuple[Phase, ...] = (
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods
     update_waking,  # leave stable at zero replicas if a scale-up comes with a new revision
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
+    record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler

@@ -16,7 +16,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import manages_routers
-from gitops_rollout.rollout.strategies.graphs import is_shut_down
+from gitops_rollout.rollout.strategies.graphs import is_shut_down, replicas_of
 from gitops_rollout.rollout.traffic import routing
 
 
@@ -28,8 +28,10 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     """
     transition = classify_gate(state, gate)
     facts = _facts_for(state, transition, state.candidate or state.offered or gate.revision)
-    if transition is Transition.STABLE_SHARE and state.published.traffic_percent < 100:
-        # Stable still gets traffic, so it would never be idle. The pods that leave drain as they terminate.
+    # A stable that still gets traffic would never be idle, and its pods drain as they terminate. One that a
+    # repair has stopped has no requests.
+    is_repaired = state.lostStable and not any(replicas_of(state, state.stable).values())
+    if transition is Transition.STABLE_SHARE and (state.published.traffic_percent < 100 or is_repaired):
         return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
     has_stopped = (
         transition is Transition.STEP and state.graph(state.candidate) and is_shut_down(state, state.stable)

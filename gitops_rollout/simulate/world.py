@@ -562,7 +562,11 @@ class World:
             ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
         if state is None:
             return ledger
-        if after.has_downtime and before is not None and before.specs != after.specs:
+        if (
+            before is not None
+            and before.specs != after.specs
+            and (after.has_downtime or self._is_lost(state))
+        ):
             ledger = replace(ledger, downtime=True)
         if merged is not None:
             ledger = replace(ledger, approval_lost=False)
@@ -594,6 +598,12 @@ class World:
         if previous is None or previous.accepted.controls == state.accepted.controls:
             return ledger
         return _record_scaling(ledger, self.kind_of(after), previous, state)
+
+    def _is_lost(self, state: State) -> bool:
+        """Return whether the service has given up a stable that a fault really keeps from serving."""
+        if not state.lostStable:
+            return False
+        return self.snapshot.is_recovering(state.stable) and not self.snapshot.can_serve(state.stable)
 
     def _take_snapshot(self, actor: str, description: str) -> WorldSnapshot:
         head = self.read_commit(self.branch.head) if self.branch.head is not None else None

@@ -99,7 +99,6 @@ def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_fo
     assert not run_seed(1_000_062).failures
 
 
-@pytest.mark.xfail(strict=True, reason="the wait for a verdict includes the time in which the route lags")
 def test_stalled_route_does_not_fail_a_revision_after_a_downtime():
     assert not run_seed(1_000_242).failures
 
@@ -114,6 +113,5 @@ def test_larger_replica_in_place_waits_for_its_node_with_full_capacity():
     assert not run_seed(2_000_689).failures
 
 
-@pytest.mark.xfail(strict=True, reason="a postponed candidate keeps a large replica while stable lacks room")
 def test_postponed_rollout_behind_a_service_makes_room_for_stable():
     assert not run_seed(2_000_013).failures

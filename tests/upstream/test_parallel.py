@@ -1,5 +1,7 @@
 """Parallel rollouts on the real Kthena: selectors, the webhook, and a stable that cannot grow."""
 
+from datetime import UTC, datetime, timedelta
+
 import pytest
 import yaml
 
@@ -15,7 +17,9 @@ from gitops_rollout.simulate.controllers.webhooks import model_serving_refusals
 from tests.reconcile.support.specs import policy, serving
 from tests.servers.api_server import wait_until
 from tests.servers.kthena import REVISIONS
-from tests.upstream.model_routes import ROUTING
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
+from tests.upstream.clients import IMAGE, constant_requests
+from tests.upstream.model_routes import ROUTING, advance_to, deploy
 
 QUARTER = """\
   rolloutStrategy:
@@ -130,3 +134,34 @@ def test_webhook_counts_one_group_if_an_autoscaler_owns_the_count(kthena):
     manifest["metadata"]["namespace"] = "default"
     del manifest["spec"]["replicas"]
     assert "maxUnavailable cannot be 0" in kthena.server.apply(manifest, "modelservings", dry=True).message
+
+
+def hang(environment, *ordinals):
+    """Let groups of the adopted object lose their readiness, long enough after their start to show that."""
+    kubelet = environment.kubelet
+    kubelet.clock = lambda: datetime.now(UTC) + timedelta(minutes=1)
+    prefixes = tuple(f"chat-{ordinal}-" for ordinal in ordinals)
+    kubelet.never_ready |= {pod.name for pod in list(kubelet.pods.values()) if pod.name.startswith(prefixes)}
+    environment.settle()
+
+
+def test_kthena_stops_ready_groups_before_hung_ones(environment):
+    publish(environment)
+    environment.settle()
+    hang(environment, 0, 1)
+    environment.scale(4, 2)
+    assert sorted(environment.images()) == ["chat-0", "chat-1"]
+
+
+def test_stable_keeps_a_ready_group_beside_hung_ones_until_it_has_no_traffic(environment):
+    stage = environment.stage
+    deploy(environment, EXAMPLE)
+    environment.commit(EXAMPLE)
+    stage.until("Stable")
+    stage.change(OLD, NEW)
+    advance_to(environment, [[100], [100]])
+    hang(environment, 0, 1)
+    with constant_requests(environment.kthena) as answers:
+        stage.until("Stable")
+    assert {answer for _, _, answer in answers} == {OLD, NEW}, answers
+    assert list(stage.images()) == [IMAGE + NEW]

@@ -185,8 +185,8 @@ def command_target(key: WorkloadKey, pipeline: str) -> str:
     return f"{workload_ref(key)} --pipeline {pipeline}" if pipeline else workload_ref(key)
 
 
-def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str]:
-    """Yield the lines that a reviewer must see before the summary, the most important first."""
+def _outage_notices(context: GateContext, gate: Gate) -> Iterator[str]:
+    """Yield the warnings that nothing serves, or that the merge stops all that does."""
     state = context.state
     if begins_downtime(state, gate):
         yield f"{DOWNTIME_PREFIX}{describe_downtime(context)}"
@@ -195,11 +195,19 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
             f"{WARNING_PREFIX}nothing runs until you merge this. Stable starts instead if you decline it, or "
             f"after {format_duration(int(wait.total_seconds()))}; a new gate then follows"
         )
+    if state.lostStable and gate.partition is not None:
+        yield f"{WARNING_PREFIX}stable has no ready pod and cannot start one, so the last step comes next"
     if state.is_replacing_load:
         yield (
             f"{WARNING_PREFIX}nothing serves, and this merge stops the start of {state.candidate}. If that "
             "gets ready or fails first, a new gate follows"
         )
+
+
+def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str]:
+    """Yield the lines that a reviewer must see before the summary, the most important first."""
+    state = context.state
+    yield from _outage_notices(context, gate)
     if context.setbacks:
         latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))
         yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"

@@ -61,7 +61,7 @@ def guard_room(
     if not planned.room.replaced or state.offered is None:
         return planned
     is_repair = inputs.observation.answer_to(Fact(FactType.ROUTABLE, before.candidate or "")) is Answer.NO
-    if before.phase is RolloutPhase.REPLACING and is_repair:
+    if state.lostStable or (before.phase is RolloutPhase.REPLACING and is_repair):
         return planned  # the pods that restart first do not serve
     controls = controls_of(inputs.kind, state, state.offered)
     successor = planned.history.spec(inputs.key, planned.history[state.offered].text, controls)

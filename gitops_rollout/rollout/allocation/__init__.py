@@ -3,6 +3,7 @@
 One function, `next_move`, takes an `Allocation` (both revisions, the budget and the route) and a `Goal`, and
 returns a `Move`. A step, a hold, a postponement and an abort are different goals. Surge, downtime and a full
 cluster are different budgets. Approvals, soaks and deadlines decide only when a move is published.
+docs/internals/terms.md explains the planner's other terms, such as a gate and a partition.
 
 These modules work on plain numbers. Read them in this order:
 

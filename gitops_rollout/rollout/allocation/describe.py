@@ -40,7 +40,7 @@ def describe_counts(kind: Kind, state: State, stable: Counts, candidate: Counts)
     components = graphs.unshared_components(state, wanted.keys() | stable_wanted.keys())
     gateway = state.accepted.parsed_policy.gateway
     return Allocation(
-        stable=Side(wanted=stable_wanted, published=stable, ready=stable),
+        stable=Side(wanted=stable_wanted, published=stable, ready=stable, hung=state.hungStable),
         candidate=Side(wanted=wanted, published=candidate, ready=candidate),
         budget=describe_budget(kind, state, {**wanted, **stable_wanted}),
         route=Route(

@@ -11,7 +11,19 @@ With 4 replicas, no surge, 1 unavailable replica and a route, a step to 100% goe
 A gate's identity depends on these numbers, so a change of their rounding would void open gates.
 """
 
-from gitops_rollout.rollout.allocation.model import Allocation, Counts, Division, Round
+from gitops_rollout.rollout.allocation.model import Allocation, Counts, Division, Round, Sizes
+
+
+def plan_round(sizes: Sizes, unavailable: int, smallest: int, hung: int = 0) -> Round | None:
+    """Return the limits of a component without surge. One that is too small to be divided surges instead."""
+    count = sizes.candidate
+    smallest = max(1, smallest)
+    kept = sizes.to_candidate(max(smallest, hung + 1), round_up=True)
+    if count < kept + smallest:
+        return None
+    # A round must be able to start the candidate, to free a replica, and to move 1% of the traffic.
+    least = max(smallest, sizes.to_candidate(smallest, round_up=True), -(-count // 100))
+    return Round(count, min(max(unavailable, least), count - kept), kept)
 
 
 def candidate_share(now: Allocation, replicas: Counts) -> int:
@@ -42,7 +54,7 @@ def _is_last_round(now: Allocation, name: str) -> bool:
 
 
 def ready_share(now: Allocation) -> int:
-    """Return the highest weight for the candidate's ready replicas.
+    """Return the share of the candidate's ready replicas, or 100 if it lacks none.
 
     With 1 of 4 replicas ready, that is 25. If stable also has only 1, they share the overload evenly, at 50.
     """
@@ -72,7 +84,8 @@ def stable_need(now: Allocation, *, may_lack: bool) -> dict[str, int]:
     """Return the replicas that stable needs for its traffic.
 
     With 8 replicas and a weight of 25, it needs 6, or 5 if it `may_lack` 1 unavailable replica. While it has
-    traffic, it keeps one replica more than are hung, so that a ready one stays whichever of them stop.
+    traffic, it keeps one replica more than are hung, so that a ready one stays whichever of them stop. It
+    may be overloaded then, but keeping all ready ones would leave no room for the repair.
     """
     needs = {}
     for name in now.stable.published:
@@ -80,18 +93,25 @@ def stable_need(now: Allocation, *, may_lack: bool) -> dict[str, int]:
         size = now.stable.wanted[name]
         need = min(size, now.sizes(name).to_stable(limit.floor, round_up=True))
         if now.route.weight < 100:
-            share = size - _count_replaced(now, name, size) - (limit.unavailable if may_lack else 0)
+            share = size - _count_replaced(now, name, size) - (_count_spare(now, name) if may_lack else 0)
             kept = size if now.budget.keeps_stable else min(size, now.stable.hung.get(name, 0) + 1)
             need = max(need, share, kept)
         needs[name] = need and max(need, limit.smallest)
     return needs
 
 
+def _count_spare(now: Allocation, name: str) -> int:
+    """Return how many replicas stable may lack: none if they would make no room for a larger one."""
+    limit = now.budget.limits[name]
+    sizes = now.sizes(name)
+    return limit.unavailable if limit.round or sizes.to_candidate(limit.unavailable) else 0
+
+
 def _count_replaced(now: Allocation, name: str, size: int) -> int:
     """Return how many of `size` replicas the candidate's traffic frees.
 
-    Weights are whole percentages: 1 of 6 replicas carries 16%, which frees none. If the surge then left no
-    room for the next replica, the rollout would never end, so that rounding is undone.
+    Weights are whole percentages: 2 of 6 replicas carry 33%, which frees only 1. That leaves room for a third
+    replica under a surge of 2. Under a surge of 1 the rollout would never end, so both count as freed.
     """
     weight = now.route.weight
     surge = now.budget.limits[name].surge
@@ -100,6 +120,7 @@ def _count_replaced(now: Allocation, name: str, size: int) -> int:
         return freed
     sizes = now.sizes(name)
     candidate = now.candidate.published.get(name, 0)
+    # The fewest that must go, so that one more replica of the candidate fits.
     for_room = sizes.to_stable(candidate) if sizes.differ else candidate + 1 - max(surge, 1)
     return max(freed, min(_count_within(size, weight), for_room))
 
@@ -223,8 +244,9 @@ def _count_stable_room(now: Allocation, name: str, candidate: int) -> int:
 
 def regrown_stable(now: Allocation) -> dict[str, int]:
     """Return stable with the replicas that its traffic needs, as far as the surge has room for them."""
-    result = {}
-    for name, need in stable_need(now, may_lack=False).items():
-        room = _count_stable_room(now, name, now.candidate.published.get(name, 0))
-        result[name] = max(now.stable.published[name], min(need, room))
+    result = dict(now.stable.published)
+    for name, need in stable_need(now, may_lack=True).items():
+        if name not in now.budget.rounds:
+            room = _count_stable_room(now, name, now.candidate.published.get(name, 0))
+            result[name] = max(result[name], min(need, room))
     return result

@@ -22,7 +22,7 @@ class Side:
     ready: Counts
     """Its replicas that serve. A component that is missing here is unknown, or no request needs it."""
     unfit: Counts = field(default_factory=dict)
-    """Its replicas that have been unready for more than a moment, although they have room."""
+    """For the candidate: its replicas that have room, but have been unready for more than a moment."""
     hung: Counts = field(default_factory=dict)
     """Its unready replicas that the controller takes for ready. A scale-down may stop ready ones instead."""
     is_reachable: bool = True
@@ -64,7 +64,7 @@ class Round:
     unavailable: int
     """How many replicas may be moving at once."""
     smallest: int
-    """The room that stable needs to serve. 0 if it may stop entirely."""
+    """The room that stable needs to serve. 0 in a downtime, or if stable is lost."""
 
     def is_last_round(self, candidate: int) -> bool:
         """Return whether the candidate can only grow if stable stops."""
@@ -84,7 +84,10 @@ class Limit:
     """The budget of one component."""
 
     surge: int | None = None
-    """How many replicas both revisions together may have beyond the full size. None for any number."""
+    """How many replicas both revisions together may have beyond the full size. None for any number.
+
+    A `round` overrides it. Without one, it is 0 only if there is no route and `unavailable` makes the room.
+    """
     unavailable: int = 0
     """How many replicas stable may lack for its traffic."""
     smallest: int = 0
@@ -221,7 +224,7 @@ class Direction(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """The replicas and the weight that the candidate should have."""
+    """The replicas and the weight that the candidate should have. An abort names neither."""
 
     direction: Direction
     replicas: Counts = field(default_factory=dict)
@@ -233,7 +236,7 @@ class Goal:
     may_divert: bool = False
     """Whether the candidate is trusted with all traffic if stable is down."""
     is_urgent: bool = False
-    """Whether replicas that serve may stop to make room for stable."""
+    """Whether replicas that serve may stop to make room for stable, if the room is `FULL`."""
 
 
 class Action(Enum):
@@ -242,15 +245,19 @@ class Action(Enum):
     WAIT = auto()
     """Nothing changes until pods are ready, the route has settled, or the goal changes."""
     DONE = auto()
-    """A step has got all that its goal and the budget allow."""
+    """A step has got all that its goal and the budget allow. Stable may still be unhealthy."""
     DIVERT = auto()
+    """The candidate gets all traffic, and the weight stays as a record of the step."""
     END_DIVERSION = auto()
     LOWER_WEIGHT = auto()
+    """In an abort, stable also grows."""
     RAISE_WEIGHT = auto()
     GROW_STABLE = auto()
     SHRINK_STABLE = auto()
     GROW_CANDIDATE = auto()
+    """Without surge or without a route, stable also shrinks, and the weight may rise."""
     SHRINK_CANDIDATE = auto()
+    """Stable may grow into the room."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,12 +1,21 @@
 """The rules that move replicas and traffic, in their order.
 
-Traffic only goes to ready replicas, and replicas stop only after their traffic has left. So a step starts
-replicas, shifts traffic to them, and then stops as many of stable's. An abort does the same with the
-revisions exchanged. If the budget has no room for all of that at once, it is repeated in rounds.
+A step starts replicas, shifts traffic to them once they are ready, and then stops those of stable that the
+new weight frees. An abort does the same with the revisions exchanged. If the budget has no room for all of
+that at once, it is repeated in rounds. Without surge, a round begins by stopping some of stable's replicas,
+and its others carry their traffic meanwhile.
 """
 
 from gitops_rollout.rollout.allocation import limits, return_limits, service_limits
-from gitops_rollout.rollout.allocation.model import Action, Allocation, Direction, Division, Goal, Move
+from gitops_rollout.rollout.allocation.model import (
+    Action,
+    Allocation,
+    Counts,
+    Direction,
+    Division,
+    Goal,
+    Move,
+)
 
 
 def next_move(now: Allocation, goal: Goal) -> Move:
@@ -16,16 +25,20 @@ def next_move(now: Allocation, goal: Goal) -> Move:
     protection = _follow_stable_health(now, goal) or _relieve_candidate(now)
     if protection is not None:
         return protection
-    if goal.direction is Direction.HOLD or not now.candidate.is_ready or not now.route.is_settled:
+    if goal.direction is Direction.HOLD or not now.route.is_settled:
         return Move.of(now, Action.WAIT)
+    if not now.candidate.is_ready:
+        # Without surge, its replicas may be waiting for room that stable still has.
+        left = limits.stable_beside(now, now.candidate.published)
+        return _shrink_to(now, left) or Move.of(now, Action.WAIT)
     return _go_forward(now, goal)
 
 
 def _follow_stable_health(now: Allocation, goal: Goal) -> Move | None:
-    """Divert all traffic to the candidate while stable is down, and back once stable is as able to serve."""
+    """Divert all traffic while stable is down, if the goal allows it. End that when stable has recovered."""
     stable, candidate, route = now.stable, now.candidate, now.route
     if not route.is_diverted:
-        must_divert = stable.is_down and route.weight < 100 and bool(candidate.capacity)
+        must_divert = stable.is_down and route.weight < 100 and candidate.is_reachable and candidate.capacity
         return Move.of(now, Action.DIVERT) if must_divert and goal.may_divert else None
     if not stable.capacity or not stable.can_serve or not route.is_settled:
         return None
@@ -116,9 +129,12 @@ def _shrink_stable(now: Allocation, *, may_lack: bool) -> Move | None:
     # Without a route, each growth shrinks stable itself, so only its last replicas are left for this move.
     if not is_full_size and (now.route.division is Division.NONE or not any(candidate.values())):
         return None
-    # Without surge, a replica is given up only to the candidate: another workload might take its GPUs.
-    needed = limits.stable_need(now, may_lack=may_lack) | limits.stable_beside(now, candidate)
-    shrunk = {name: count for name, count in needed.items() if count < now.stable.published[name]}
+    # Without surge, the candidate's size overrides the need: another workload might take any further GPUs.
+    return _shrink_to(now, limits.stable_need(now, may_lack=may_lack) | limits.stable_beside(now, candidate))
+
+
+def _shrink_to(now: Allocation, stable: Counts) -> Move | None:
+    shrunk = {name: count for name, count in stable.items() if count < now.stable.published[name]}
     return Move.of(now, Action.SHRINK_STABLE, stable=shrunk) if shrunk else None
 
 

@@ -4,16 +4,17 @@ Everything that the rules assume in place of an observation is assumed here.
 """
 
 from dataclasses import replace
+from datetime import timedelta
 
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.rollout.allocation.describe import describe, describe_budget, describe_counts
-from gitops_rollout.rollout.allocation.model import Allocation, Direction, Goal, Room
+from gitops_rollout.rollout.allocation.model import Allocation, Direction, Goal, Room, Side
 from gitops_rollout.rollout.allocation.publish import graphs_with_full_stable
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import traffic_changed
-from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import ACCEPTED, Answer, Fact, FactType, ObservedPod, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
@@ -24,6 +25,9 @@ from gitops_rollout.rollout.strategies.parallel import downtime, sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import own_routes, routing
 from gitops_rollout.rollout.traffic.lost_workers import count_undivided_workers, estimate_unseen_workers
+
+_READINESS_BLIP = timedelta(minutes=2)
+"""A replica that is ready again within this time is not worth another model load."""
 
 
 def observe(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
@@ -99,9 +103,45 @@ def observe_step(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
             if ready.get(name, -1) >= live.replicas:
                 ready[name] = max(ready[name], candidate.published.get(name, candidate.wanted.get(name, 0)))
     candidate = replace(candidate, ready=ready)
+    candidate = replace(candidate, unfit=_count_unfit(inputs, builder, candidate))
     weight = state.published.traffic_percent - state.published.diverted
     route = replace(now.route, weight=weight, is_diverted=bool(state.published.diverted))
     return replace(now, stable=stable, candidate=candidate, route=route)
+
+
+def _count_unfit(inputs: PlanInput, builder: PlanBuilder, candidate: Side) -> dict[str, int]:
+    """Count the candidate's unready replicas, if they are a reason for the service to grow stable."""
+    state = builder.state
+    since = state.health.notServingSince if state.health is not None else None
+    if since is None or inputs.now - parse_timestamp(since) < _READINESS_BLIP:
+        return {}
+    if state.is_postponed or state.candidate in inputs.observation.capacity_waits:
+        return {}  # stable's new pods would only wait for the candidate's room
+    if state.autoscaling or state.planned or not strategy_traits(inputs.kind).object_per_revision:
+        return {}  # an autoscaler or a planner grows stable by itself, and a partition cannot
+    return {
+        name: max(0, count - candidate.ready.get(name, count)) for name, count in candidate.published.items()
+    }
+
+
+def list_hung_pods(inputs: PlanInput, revision: str | None) -> list[ObservedPod]:
+    """Return the pods that have lost readiness without a failure. Kthena still counts them as running."""
+    if not inputs.kind.under(None).splits:
+        return []
+    pods = (pod for pod in inputs.observation.observed_pods or () if pod.revisions == (revision,))
+    return [pod for pod in pods if pod.has_lost_readiness and pod.state is PodState.STARTING]
+
+
+def count_hung(inputs: PlanInput, revision: str | None, side: Side) -> dict[str, int]:
+    """Count the replicas with a hung pod, in each component that still has a ready one to lose."""
+    pods = list_hung_pods(inputs, revision)
+    hung = {}
+    for name, published in side.published.items():
+        ready = side.ready.get(name, 0)
+        count = min(sum(name in (WHOLE, pod.component) for pod in pods), published - ready)
+        if ready and count > 0:
+            hung[name] = count
+    return hung
 
 
 def observe_return(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
@@ -111,7 +151,8 @@ def observe_return(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
     # Only the cluster knows the full size of the workers that a planner scales under Manual proof.
     planned = count_undivided_workers(inputs, state, state.stable)
     stable = replace(now.stable, wanted={**now.stable.wanted, **planned})
-    candidate = replace(now.candidate, wanted={**now.candidate.wanted, **planned})
+    hung = count_hung(inputs, state.candidate, now.candidate)
+    candidate = replace(now.candidate, wanted={**now.candidate.wanted, **planned}, hung=hung)
     room = Room.SHORT if state.stable in inputs.observation.capacity_waits else Room.FREE
     budget = replace(
         describe_budget(inputs.kind, state, stable.wanted) if planned else now.budget,

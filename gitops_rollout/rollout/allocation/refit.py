@@ -7,6 +7,19 @@ from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.allocation.model import Action, Allocation, Counts, Move, Side
 
 
+def weight_for_counts(before: Allocation, now: Allocation) -> int:
+    """Return the weight that must be published before new counts are. `before` has the old ones.
+
+    If the candidate keeps 2 replicas while 4 become 8, a weight of 50 falls to 25. After a scale from zero,
+    either revision may be ready first, so all traffic waits on stable until a gate confirms the candidate.
+    """
+    weight = before.route.weight
+    names = [name for name in now.route.components if now.candidate.wanted.get(name)]
+    if weight < 100 and not all(before.candidate.wanted.get(name, 1) for name in names):
+        return 0
+    return min(weight, limits.max_weight(now)) if before.stable.can_serve else weight
+
+
 def scale_stable(before: Side, now: Allocation, *, is_giving_way: bool) -> Counts:
     """Return stable's replicas under new counts. `before` describes it under the old ones.
 

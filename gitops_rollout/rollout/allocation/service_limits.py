@@ -21,8 +21,8 @@ def nearest_weight(now: Allocation, weight: int, asked: int | None) -> int:
     published = now.candidate.published
     if division is Division.SWITCH:
         rounds = now.budget.rounds
-        is_last_round = all(rounds[name].fits_one_round(published.get(name, 0)) for name in rounds)
-        return 100 if asked == 100 and rounds and is_last_round else 0
+        is_large_enough = all(rounds[name].fits_one_round(published.get(name, 0)) for name in rounds)
+        return 100 if asked == 100 and rounds and is_large_enough else 0
     entry = now.route.entry
     if not published.get(entry):
         return min(weight, _limit_by_size(now))

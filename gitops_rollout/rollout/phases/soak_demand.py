@@ -83,6 +83,7 @@ def _is_exempt(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
         or gates.advances_former_stable(kind, state, gate)
         or promotion.covering(kind, builder, gate) is not None
         or rounds.rounds_step_up(state, gate)
+        or (state.lostStable and gate.partition is not None and gate.step != gates.DRAINED)
         or (is_router_change(gate) and gate.step != gates.PROMOTE)
     )
 

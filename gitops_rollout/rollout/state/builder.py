@@ -135,6 +135,8 @@ class PlanBuilder:
             waking=None,
             earlyTraffic={},
             brokenStable=False,
+            lostStable=False,
+            hungStable={},
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,
         )
@@ -188,4 +190,5 @@ class PlanBuilder:
 def end_attempt(builder: PlanBuilder) -> PlanBuilder:
     """Stop offering the revision. This ends its attempt and invalidates all of its approvals."""
     builder = builder.revoke_approvals().with_state(offered=None, attempt=builder.state.attempt + 1)
+    builder = builder.with_state(lostStable=False, hungStable={})
     return replace(builder.with_published(step=None, diverted=0), approved=None)

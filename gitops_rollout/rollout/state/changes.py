@@ -64,6 +64,8 @@ class StateChanges(TypedDict, total=False):
     waking: int | None
     earlyTraffic: dict[str, int]
     brokenStable: bool
+    lostStable: bool
+    hungStable: dict[str, int]
     kept: tuple[KeptField, ...]
     queued: tuple[model.Origin, ...]
 

@@ -205,7 +205,7 @@ def rollout_steps(kind: Kind, state: State) -> tuple[Step, ...]:
 
     A former stable revision skips the policy's steps and soaks. Within the `rollbackWindow` it needs one
     gate. Beyond it, an additional gate starts a single replica first. If the controller cannot update a
-    workload partially, every revision gets a single step.
+    workload partially, every revision gets a single step. If stable is lost, the last step comes next.
     """
     policy = state.accepted.parsed_policy
     traffic = None if policy.gateway is None else Traffic(weight=100)
@@ -215,6 +215,11 @@ def rollout_steps(kind: Kind, state: State) -> tuple[Step, ...]:
         return (*((ROLLBACK_CANARY_STEP,) if canary_first else ()), replace(STEP_ALL, traffic=traffic))
     if why_steps_collapse(kind, state):
         return (replace(policy.steps[-1], name=STEP_ALL.name, replicas=STEP_ALL.replicas, traffic=traffic),)
+    if state.lostStable:
+        *earlier, last = policy.steps
+        names = [step.name for step in earlier]
+        taken = names.index(state.published.step) + 1 if state.published.step in names else 0
+        return (*earlier[:taken], last)
     return policy.steps
 
 

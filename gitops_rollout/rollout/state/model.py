@@ -535,6 +535,10 @@ class State:
     """By probe, the attempt in which its first sound answers may end a downtime, until it has passed."""
     queued: tuple[Origin, ...] = ()
     """The source's pending revisions besides the offered one, oldest first. Only with `after`."""
+    lostStable: bool = False  # noqa: N815
+    """Whether stable has no ready replica and will get none, so that no step has anything to protect."""
+    hungStable: dict[str, int] = field(default_factory=dict)  # noqa: N815
+    """Stable's unready replicas that its controller takes for ready, if they limit the due gate."""
 
     @property
     def has_failed_check(self) -> bool:
@@ -633,8 +637,8 @@ class State:
 
     @property
     def runs_without_stable(self) -> bool:
-        """Return whether stable's workers are stopped, or stay parked, while the new revision starts."""
-        return self.stops_stable_first or self.is_waking
+        """Return whether stable's workers are stopped, parked or lost while the new revision starts."""
+        return self.stops_stable_first or self.is_waking or self.lostStable
 
     @property
     def is_replacing_load(self) -> bool:

@@ -72,6 +72,8 @@ _OPTIONAL_FIELDS = {
     "earlyTraffic",
     "brokenStable",
     "queued",
+    "lostStable",
+    "hungStable",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (

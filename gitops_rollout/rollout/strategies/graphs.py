@@ -12,7 +12,8 @@ For example, revision A runs a frontend and decode workers in one graph, and rev
 frontend. B's graph holds just the new frontend, and `workers` names A's graph, which both now share.
 
 Under Recreate, two revisions have graphs of the same name, of which `State.published_graphs` publishes the
-one that has the replicas. So a graph is identified by its revision.
+one that has the replicas. Every rule of a Parallel downtime then applies, while the object stays. So a graph
+is identified by its revision.
 
 `Graph.stage` goes from `named` (not yet on the output branch) to `serving` to `leaving` (about to be removed,
 so without the prune protection that keeps Argo CD or Flux from deleting it). `Graph.replicas` is None while

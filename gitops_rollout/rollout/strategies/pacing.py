@@ -122,7 +122,7 @@ def _can_pace(kind: Kind, state: State) -> bool:
         state
     ):
         return False
-    if not kind.splits or not strategy_traits(kind).rolls_back_by_template or state.is_waking:
+    if not kind.splits or not strategy_traits(kind).rolls_back_by_template or state.runs_without_stable:
         return False
     guarantees = kind.guarantees(state.accepted.controls)
     return guarantees.can_raise_partition and not guarantees.single_step_reason

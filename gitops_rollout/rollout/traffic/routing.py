@@ -32,7 +32,6 @@ from gitops_rollout.rollout.state.router_bindings import (
     contract_edges,
     is_compatible_binding,
 )
-from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import service_share
@@ -380,14 +379,3 @@ def changed_components(kind: Kind, old: Object, new: Object) -> set[str]:
     """Return the components of `new` that differ from `old`."""
     after = kind.components(new)
     return after.keys() & changed_keys(kind.components(old), after)
-
-
-def is_candidate_alone(state: State, counts: Thresholds) -> bool:
-    """Return whether stable is scaled to zero or unbound, so that no traffic can be moved back to it."""
-    graph = state.graph(state.stable)
-    scaled_to_zero = (
-        graph is not None
-        and graph.replicas is not None
-        and not graph.replicas.get(serving_component(state, counts), 1)
-    )
-    return scaled_to_zero or is_stable_unbound(state)

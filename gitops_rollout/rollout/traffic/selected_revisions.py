@@ -1,4 +1,7 @@
-"""Choose the revisions that each followed Service selects, and the kept fields that are published."""
+"""Choose the revisions that each followed Service selects, and the kept fields that are published.
+
+A selector is derived from the weight, so that every rule about traffic covers it.
+"""
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.rollout.state.followed_service import SWITCH_WEIGHT, FollowedService

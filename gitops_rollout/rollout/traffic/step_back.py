@@ -64,6 +64,6 @@ def _replaced_share(inputs: PlanInput, builder: PlanBuilder) -> int:
     for name in downtime.find_workers(inputs.kind, spec):
         if counts[name] and name in running:
             sizes = Sizes.of(inputs.kind, state, name)
-            given_up = sizes.to_candidate(max(0, sizes.stable - running[name]))
+            given_up = sizes.to_candidate(max(0, sizes.stable - running[name]), round_up=True)
             shares.append(100 * min(given_up, ready.get(name, given_up)) // counts[name])
     return min(shares, default=0)

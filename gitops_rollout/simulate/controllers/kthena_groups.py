@@ -58,6 +58,12 @@ class Group:
     uid: int
     ticks_to_ready: int
     """The number of ticks until it is ready."""
+    is_hung: bool = False
+    """Whether it has lost readiness without a restart, so that the controller still takes it for running."""
+
+    @property
+    def seems_unready(self) -> bool:
+        return self.ticks_to_ready > 0 and not self.is_hung
 
 
 @dataclass
@@ -117,7 +123,11 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
     def set_ready(self, uid: int, *, ready: bool) -> None:
         for ordinal, group in self.groups.items():
             if group.uid == uid:
-                self.groups[ordinal] = replace(group, ticks_to_ready=0 if ready else DOWN)
+                self.groups[ordinal] = replace(group, ticks_to_ready=0 if ready else DOWN, is_hung=False)
+        self._pods = None
+
+    def _hang(self, ordinal: int) -> None:
+        self.groups[ordinal] = replace(self.groups[ordinal], ticks_to_ready=DOWN, is_hung=True)
         self._pods = None
 
     def members(self, pod: Pod) -> list[PodMember]:
@@ -235,7 +245,7 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         protected = self._protected_ordinals(desired)
         worst_last = sorted(
             self.groups,
-            key=lambda ordinal: (ordinal not in protected, self.groups[ordinal].ticks_to_ready > 0, ordinal),
+            key=lambda ordinal: (ordinal not in protected, self.groups[ordinal].seems_unready, ordinal),
         )
         for ordinal in worst_last[::-1][: max(0, len(worst_last) - desired.replicas)]:
             self._delete(ordinal, DeathCause.SCALED)

@@ -118,7 +118,7 @@ GRAPH_MUTATIONS = {
         draining,
         "graphs_with_full_stable",
         lambda _real: lambda _kind, _history, state: state.graphs,
-        "a commit changes the workload or its route, never both",
+        "each component has enough ready replicas for its traffic weight",
         policy="new-graph",
         faults="changes",
         seed=5,

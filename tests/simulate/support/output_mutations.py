@@ -8,10 +8,10 @@ import yaml
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.output.render import traffic, workload
 from gitops_rollout.rollout import transitions
+from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.phases import timing
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.state.router_bindings import Binding
-from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import routing, selected_revisions
 from gitops_rollout.rollout.transitions import Transition
 from gitops_rollout.simulate.cluster.routers import SimulatedRouters
@@ -201,7 +201,7 @@ OUTPUT_MUTATIONS = {
         script=lambda scenario: finish(start_abort(with_traffic(scenario, 100)[0]).world),
     ),
     "stable ignores the partition in the source": _mutation(
-        (sizing, "stable_replicas_needed"),
+        (limits, "stable_need"),
         lambda real: lambda *args, **named: dict.fromkeys(real(*args, **named), 1),
         "new-graph-floor",
         "components-keep-their-floor",

@@ -37,10 +37,9 @@ FOUND_FAULTS = {
     "an abort after a downtime never asked for stable's pods under managed routers": 600412,
     "a freeze kept the replicas of a candidate idle that was replaced and then offered again": 600573,
     "cleanup: Deadline let an adopted Deployment's pool select the pods of an abandoned candidate": 600798,
+    "under Manual proof, a revision kept its weight without a ready pod after a scale from zero": 600283,
+    "stable gave up a replica for a larger successor that did not start yet": 1100005,
 }
 
-OPEN_FAULTS = {
-    "under Manual proof, a revision keeps its weight without a ready pod after a scale from zero": 600283,
-    "stable gives up a replica for a larger successor that does not start yet": 1100005,
-}
+OPEN_FAULTS = {}
 """These still fail. `test_resizing.py` has further ones."""

@@ -22,21 +22,20 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 
 
 def parallel_lines(context: GateContext, gate: Gate) -> list[str]:
     """List the replicas that a step adds to the candidate, and the step's preconditions."""
-    state, partition = context.state, gate.partition or {}
+    state = context.state
     graph = state.graph(gate.revision)
     name, current = (graph.name, graph.replicas or {}) if graph is not None else (gate.revision, {})
     is_new = graph is None or graph.stage == "named"  # named, but not in the output yet
-    target = {
-        component: gate.counts[component] - held_back for component, held_back in sorted(partition.items())
-    }
+    move = step_move(context.kind, context.history, state, gate.partition or {})
     growth_lines = [
         f"- {component_display_name(component, state.workload.kind)}: "
         f"{current.get(component, 0)} → {count} of {gate.counts[component]} replicas"
-        for component, count in target.items()
+        for component, count in sorted(move.candidate.items())
         if is_new or count != current.get(component, 0)
     ]
     shrink_lines = _stable_scale_down_lines(context, gate)

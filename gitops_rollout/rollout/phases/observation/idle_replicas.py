@@ -22,7 +22,7 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.rollout.traffic import rounds
 
 _LONG_HOLDS = (HoldKind.WINDOW, HoldKind.FREEZE, HoldKind.ENVIRONMENT)
@@ -108,7 +108,10 @@ def _find_lasting_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     for check in blocking:
         if check.state is CheckState.FAILED:
             return f"{check.name}: {check.reason or 'reported as failed'}"
-    waited = inputs.now - parse_timestamp(state.since.changed)
+    # An evaluation through the canary header can begin only when the route is synced.
+    live = inputs.observation.live_traffic
+    synced = live.changed_at if live is not None and live.changed_at <= format_timestamp(inputs.now) else ""
+    waited = inputs.now - parse_timestamp(max(state.since.changed, synced))
     limit = limits.outage if state.runs_without_stable else limits.progress
     awaited = []
     for check in blocking:

@@ -12,6 +12,7 @@ candidate waits for room: then the total is rounded down.
 from dataclasses import replace
 
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.rollout.allocation.publish import publish_replicas
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE
@@ -204,4 +205,4 @@ def _lower_stable(builder: PlanBuilder) -> PlanBuilder:
     for name, record in state.planned.get(stable.name if stable else "", {}).items():
         if record.target is None and record.seen is not None and name in replicas:
             replicas[name] = min(replicas[name], max(1, record.seen))
-    return builder.with_state(graphs=graphs.graphs_with_replicas(state, state.stable, replicas))
+    return publish_replicas(builder, state.stable, replicas)

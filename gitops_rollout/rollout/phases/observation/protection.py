@@ -13,6 +13,8 @@ from gitops_rollout.rollout.state import external_checks
 from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.rollout.state.facts import Fact, FactType
+from gitops_rollout.rollout.state.gate import everything_approved
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import stable_capacity
@@ -56,16 +58,13 @@ def support_stable(inputs: PlanInput, builder: PlanBuilder, move: Move | None) -
 
 
 def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the candidate has passed its probe or has users' requests already."""
+    """Return whether the candidate has users' requests already, has passed its probe, or is a repair."""
     state = builder.state
     if not builder.rolling_out or not state.has_route or manages_routers(state):
         return False
+    if stable_capacity.is_published_empty(inputs, builder) and not state.lostStable:
+        return False  # the rollout itself has stopped stable, and its gates move the traffic
     doubts = (HoldKind.POLICY_NOT_ATTACHED, HoldKind.CLUSTER_UNREACHABLE)
-    if (
-        stable_capacity.is_published_empty(inputs, builder)
-        or state.candidate in inputs.observation.unreachable
-    ):
-        return False
     if any(map(inputs.desired.find_hold, doubts)) or inputs.desired.route_obstructed:
         return False
     found = external_checks.external_checks(state, None)
@@ -74,9 +73,14 @@ def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if state.published.weight:
         return True
     due = [check for check in found if check.state is not CheckState.EARLY]
-    is_probed = any(check.is_probe for check in due) and all(check.verdict for check in due)
+    is_probed = any(check.is_probe for check in due)
+    missing = set(inputs.observation.missing(transitions.soak_facts(state)))
+    # The step of a repair has approved all traffic, and its first ready replica is better than none.
+    is_repair = state.lostStable and everything_approved(inputs.kind, state)
+    if is_repair:
+        missing.discard(Fact(FactType.ROUTABLE, state.candidate or ""))
     may_serve = builder.approvals.loss in (None, ApprovalLoss.ANSWERS_CHANGED)  # other answers beat none
     is_approved = state.rejected is None and may_serve and not inputs.desired.objection
     is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
-    is_reachable = not inputs.observation.missing(transitions.soak_facts(state))
-    return is_probed and is_approved and is_reachable and not is_blocked
+    is_tested = (is_probed or is_repair) and all(check.verdict for check in due)
+    return is_tested and is_approved and not missing and not is_blocked

@@ -12,14 +12,26 @@ A step is still held if Kthena has lost the ControllerRevision of a stable that 
 acknowledged their router policy.
 """
 
-from gitops_rollout.rollout.phases import timing
+from dataclasses import replace
+
+from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.rollout.allocation.observe import count_hung, list_hung_pods, observe
+from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation.stuck_rollback import wants_another_revision
+from gitops_rollout.rollout.phases.observation.waiting_for_room import _AUTOSCALER_DELAY
+from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, ObservedPod, PodState
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.ready_replicas import ready_units
+from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.own_sizes import stable_counts
+from gitops_rollout.rollout.strategies.registry import strategy_of
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import stable_capacity
 from gitops_rollout.rollout.transitions import Transition, classify_gate
 
@@ -68,15 +80,85 @@ def record_broken_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         return builder.with_state(brokenStable=False)
     if inputs.observation.observed_pods is None:
         return builder
-    # One crash is not enough: stable may be loading again.
-    cannot_start = any(
-        pod.reason.startswith(("CrashLoopBackOff", "ImagePullBackOff"))
-        or (pod.start_error is not None and pod.start_error.is_definite)
-        for pod in inputs.observation.observed_pods
-        if state.stable in pod.revisions
-    )
+    cannot_start = any(map(_cannot_start, _list_unready_pods(inputs, state)))
     is_broken = (cannot_start or state.brokenStable) and is_stable_down(inputs, builder)
     return builder.with_state(brokenStable=is_broken)
+
+
+def _list_unready_pods(inputs: PlanInput, state: State) -> list[ObservedPod]:
+    pods = inputs.observation.observed_pods or ()
+    return [pod for pod in pods if state.stable in pod.revisions and pod.state is not PodState.READY]
+
+
+def _cannot_start(pod: ObservedPod) -> bool:
+    """One crash is not enough: the pod may be loading again."""
+    is_backing_off = pod.reason.startswith(("CrashLoopBackOff", "ImagePullBackOff"))
+    return is_backing_off or (pod.start_error is not None and pod.start_error.is_definite)
+
+
+def record_unfit_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record the faults of stable that change the next move, because a gate follows from the state alone."""
+    state = builder.state
+    if state.offered is None or builder.policy.proof is not Proof.CLUSTER:
+        return builder.with_state(lostStable=False, hungStable={})
+    # The observation describes the commit that was read, which an offer does not change.
+    is_current = builder.previous is not None and builder.previous.published == state.published
+    if is_current and inputs.observation.observed_pods is not None and not inputs.observation.unapplied:
+        builder = _record_hung_replicas(inputs, _record_lost_stable(inputs, builder))
+    if builder.state == state:
+        return builder
+    if state.lostStable and not builder.state.lostStable:
+        builder = strategy_of(inputs.kind).apply_capacity(inputs, builder)
+    return settle(inputs, builder)
+
+
+def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    state = builder.state
+    if state.lostStable and builder.policy.steps[-1].name in builder.approvals.steps:
+        return builder  # the repair has begun, and has stopped the pods that would show a recovery
+    if builder.rolling_out and not any((state.partition or {}).values()):
+        return builder  # the candidate has its full size, so there is no step to skip
+    is_stopped = (
+        state.stops_stable_first or state.is_waking or stable_capacity.is_published_empty(inputs, builder)
+    )
+    # A repair that has found no room for its full size takes the steps after all.
+    if is_stopped or state.postponed is not None or not is_stable_down(inputs, builder):
+        return builder.with_state(lostStable=False)
+    if wait := inputs.observation.capacity_waits.get(state.stable):
+        # Pods that wait for a GPU keep their place in the queue. Those that match no node have none to lose.
+        has_lasted = bool(wait.since) and inputs.now - parse_timestamp(wait.since) >= _AUTOSCALER_DELAY
+        fits_nowhere = wait.shortage is Shortage.NO_MATCHING_NODE and not wait.starting_pods
+        return builder.with_state(lostStable=fits_nowhere and has_lasted)
+
+    def is_lost(pod: ObservedPod) -> bool:
+        is_overdue = bool(pod.since) and inputs.now - parse_timestamp(pod.since) >= builder.limits.load
+        # A pod in a crash loop looks like a starting one for a part of the time.
+        return _cannot_start(pod) or is_overdue or (state.lostStable and pod.restarts > 0)
+
+    pods = _list_unready_pods(inputs, state)
+    # If all of them are terminating, their replacements may be about to start.
+    staying = [pod for pod in pods if pod.state is not PodState.TERMINATING] or pods
+    return builder.with_state(lostStable=all(map(is_lost, staying)))
+
+
+def _record_hung_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record them only if they change the due gate, because each commit rebuilds an open one."""
+    state = builder.state
+    pods = list_hung_pods(inputs, state.stable)
+    if not pods or not strategy_traits(inputs.kind).object_per_revision:
+        return builder.with_state(hungStable={})
+    hung = count_hung(inputs, state.stable, observe(inputs, builder).stable)
+    gates = (
+        due_gate.next_gate_due(inputs.kind, builder.history, replace(state, hungStable=each))
+        for each in (hung, {})
+    )
+    if not hung or (not state.hungStable and next(gates) == next(gates)):
+        return builder.with_state(hungStable={})
+    message = (
+        f"{first_few([pod.name for pod in pods])} of stable lost readiness, and Kthena might stop ready "
+        "replicas first. So stable keeps more of them until it has no traffic. Delete each such pod"
+    )
+    return builder.with_state(hungStable=hung).note("STABLE_UNHEALTHY", message)
 
 
 def warn_of_unhealthy_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -87,4 +169,6 @@ def warn_of_unhealthy_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
     finding = inputs.observation.findings.get(Fact(FactType.ROUTABLE, stable))
     detail = f" ({finding.description})" if finding is not None else ""
     message = f"stable {stable} is unhealthy{detail}; the rollout does not wait for it"
+    if builder.state.lostStable:
+        message += ", and takes its last step next"
     return builder.note("STABLE_UNHEALTHY", message)

@@ -17,7 +17,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.allocation import limits, refit
+from gitops_rollout.rollout.allocation import refit
 from gitops_rollout.rollout.allocation.describe import describe, to_replicas
 from gitops_rollout.rollout.allocation.next_move import next_move
 from gitops_rollout.rollout.allocation.observe import abort_goal, observe_return
@@ -37,13 +37,13 @@ from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, Published, State
 from gitops_rollout.rollout.state.partition_math import build_stages
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
 from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.traffic import draining, own_routes
-from gitops_rollout.rollout.traffic.routing import is_candidate_alone
 from gitops_rollout.rollout.traffic.shutdown_order import components_behind_frontends
 
 
@@ -278,22 +278,18 @@ def lower_weight_before_scaling(
     """Lower the candidate's weight to what it can carry under `new_controls`.
 
     The returned flag is True if the weight changed, so that the controls must wait for the next pass.
-
-    For example, a paused candidate has 2 of 4 replicas and weight 50, and the user scales to 8. It keeps its
-    2 replicas, so the weight falls to 25.
     """
-    published, after = builder.state.published, scale_graphs(inputs, builder, new_controls)
+    kind, history, state = inputs.kind, builder.history, builder.state
     if (
-        not published.has_traffic
-        or published.diverted
+        not state.published.weight
+        or state.published.diverted
         or builder.rolling_back
-        or is_candidate_alone(builder.state, inputs.kind.counts(new_controls))
+        or is_stable_unbound(state)
     ):
         return builder, False
-    max_weight = limits.max_weight(describe(inputs.kind, builder.history, after.state))
-    if published.weight is None or published.weight <= max_weight:
-        return builder, False
-    return publish_weight(builder, max_weight), True
+    scaled = scale_graphs(inputs, builder, new_controls).state
+    weight = refit.weight_for_counts(describe(kind, history, state), describe(kind, history, scaled))
+    return (publish_weight(builder, weight), True) if weight < state.published.weight else (builder, False)
 
 
 def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) -> PlanBuilder:
