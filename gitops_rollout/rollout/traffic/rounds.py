@@ -113,7 +113,9 @@ def continues_step(kind: Kind, state: State, gate: Gate, begun: Collection[str])
     *earlier, last = gates.rollout_steps(kind, state)
     remaining = gate.partition if gate.stable_replicas is None else gate.stable_replicas
     if last.name in unfinished and not any((remaining or {}).values()):
-        return any(any(targets[step.name].values()) and _tests_as_much(step, last) for step in earlier)
+        # With few replicas, a step may be merged into the next one, and then has no soak of its own.
+        partial = [step for step in earlier if any(targets.get(step.name, {}).values())]
+        return any(_tests_as_much(step, last) for step in partial)
     return True
 
 

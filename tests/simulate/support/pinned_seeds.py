@@ -39,6 +39,7 @@ FOUND_FAULTS = {
     "cleanup: Deadline let an adopted Deployment's pool select the pods of an abandoned candidate": 600798,
     "under Manual proof, a revision kept its weight without a ready pod after a scale from zero": 600283,
     "stable gave up a replica for a larger successor that did not start yet": 1100005,
+    "the planner failed in a last round if two earlier steps had the same replicas": 900536,
 }
 
 OPEN_FAULTS = {}
