@@ -122,7 +122,8 @@ def graphs_after_step(kind: Kind, history: History, state: State, partition: Thr
     stable = graphs.replicas_of(state, state.stable)
     if (graph := state.graph(state.stable)) is not None and graph.replicas is None:
         stable = sizing.full_replicas(kind, history, state, state.stable)
-    stable |= limits.stable_beside(now, replicas)
+    if not state.lostStable or partition != state.partition:  # it may recover until a step is approved
+        stable |= limits.stable_beside(now, replicas)
     state = replace(state, graphs=graphs.graphs_with_replicas(state, state.stable, stable))
     return graphs.graphs_with_replicas(state, state.offered or state.candidate, replicas)
 

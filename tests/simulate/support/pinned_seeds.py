@@ -40,7 +40,11 @@ FOUND_FAULTS = {
     "under Manual proof, a revision kept its weight without a ready pod after a scale from zero": 600283,
     "stable gave up a replica for a larger successor that did not start yet": 1100005,
     "the planner failed in a last round if two earlier steps had the same replicas": 900536,
+    "an evicted frontend that was Ready, but did not serve yet, made stable count as lost": 900627,
 }
 
-OPEN_FAULTS = {}
+OPEN_FAULTS = {
+    "a newer commit in place returns a drained replica to stable, and a pending pod takes its GPU": 900091,
+    "the replica of a header step stays idle during the next round, which costs one more round": 900169,
+}
 """These still fail. `test_resizing.py` has further ones."""

@@ -4,6 +4,8 @@ A step normally waits for stable to be healthy, because it may take capacity awa
 the repair. So a gate that a person merges opens at once, with a warning. An automatic transition gives stable
 `timeouts.rollback` to recover, unless stable serves nothing and there is no capacity to protect.
 
+If stable is lost, the last step comes next. That and its hung replicas are recorded in the state.
+
 A fact is an observed condition that a gate waits for: `ROUTABLE` means that every replica of a revision
 serves, and `UPDATED` that all replicas run it. `State.offered` is the new revision, and `COMPLETE_BACK` is
 the gate that ends a return to stable.
@@ -30,7 +32,6 @@ from gitops_rollout.rollout.state.ready_replicas import ready_units
 from gitops_rollout.rollout.state.room import Shortage
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.own_sizes import stable_counts
-from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import stable_capacity
 from gitops_rollout.rollout.transitions import Transition, classify_gate
@@ -100,16 +101,13 @@ def record_unfit_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record the faults of stable that change the next move, because a gate follows from the state alone."""
     state = builder.state
     if state.offered is None or builder.policy.proof is not Proof.CLUSTER:
-        return builder.with_state(lostStable=False, hungStable={})
+        is_recorded = state.lostStable or state.hungStable
+        return builder.with_state(lostStable=False, hungStable={}) if is_recorded else builder
     # The observation describes the commit that was read, which an offer does not change.
     is_current = builder.previous is not None and builder.previous.published == state.published
     if is_current and inputs.observation.observed_pods is not None and not inputs.observation.unapplied:
         builder = _record_hung_replicas(inputs, _record_lost_stable(inputs, builder))
-    if builder.state == state:
-        return builder
-    if state.lostStable and not builder.state.lostStable:
-        builder = strategy_of(inputs.kind).apply_capacity(inputs, builder)
-    return settle(inputs, builder)
+    return builder if builder.state == state else settle(inputs, builder)
 
 
 def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -135,10 +133,18 @@ def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         # A pod in a crash loop looks like a starting one for a part of the time.
         return _cannot_start(pod) or is_overdue or (state.lostStable and pod.restarts > 0)
 
-    pods = _list_unready_pods(inputs, state)
-    # If all of them are terminating, their replacements may be about to start.
-    staying = [pod for pod in pods if pod.state is not PodState.TERMINATING] or pods
-    return builder.with_state(lostStable=all(map(is_lost, staying)))
+    unready = [pod for pod in _list_unready_pods(inputs, state) if pod.state is not PodState.TERMINATING]
+    has_cause = bool(unready) or _lacks_pods(inputs, state)
+    return builder.with_state(lostStable=has_cause and all(map(is_lost, unready)))
+
+
+def _lacks_pods(inputs: PlanInput, state: State) -> bool:
+    """Return whether a component of stable has no pod at all, not even one that is being replaced."""
+    observation = inputs.observation
+    present = {pod.component for pod in observation.observed_pods or () if state.stable in pod.revisions}
+    desired = observation.desired_replicas.get(state.stable, {})
+    needed = {name for name in observation.request_replicas(state.stable) if desired.get(name)}
+    return not present or not needed <= present
 
 
 def _record_hung_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -148,11 +154,11 @@ def _record_hung_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilde
     if not pods or not strategy_traits(inputs.kind).object_per_revision:
         return builder.with_state(hungStable={})
     hung = count_hung(inputs, state.stable, observe(inputs, builder).stable)
-    gates = (
+    with_hung, without = (
         due_gate.next_gate_due(inputs.kind, builder.history, replace(state, hungStable=each))
         for each in (hung, {})
     )
-    if not hung or (not state.hungStable and next(gates) == next(gates)):
+    if not hung or (not state.hungStable and with_hung == without):
         return builder.with_state(hungStable={})
     message = (
         f"{first_few([pod.name for pod in pods])} of stable lost readiness, and Kthena might stop ready "

@@ -359,8 +359,9 @@ def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State
     kind = inputs.kind
     has_stopped = state.candidate is not None and state.runs_without_stable and not state.lacks_room
     pods = inputs.observation.pods
-    if pods is not None and not pods.ready and any(each.count > 1 for each in pods.restarts):
-        has_stopped = False  # the candidate keeps crashing, and the new revision is probably its correction
+    keeps_crashing = pods is not None and not pods.ready and any(each.count > 1 for each in pods.restarts)
+    if keeps_crashing or (state.lostStable and not inputs.observation.has_ready_replica(state.candidate)):
+        has_stopped = False  # the new revision is probably the candidate's correction
     # Without a route, ready pods serve although no weight is published.
     is_ready = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.YES
     stands_in = is_ready and not state.has_route and stable_capacity.cannot_grow(inputs, builder)

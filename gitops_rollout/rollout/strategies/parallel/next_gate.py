@@ -42,7 +42,8 @@ def next_parallel_gate(kind: Kind, history: History, state: State, bounds: Repli
     route_ready = routing.published_route(state) is not None or sizing.is_unrouted(kind, state)
     if not route_ready or state.graph(state.offered) is None or is_paused(kind, state):
         return None
-    for stage in remaining_stages(kind, state, bounds.counts, with_current=True):
+    stages = remaining_stages(kind, state, bounds.counts, with_current=True)
+    for stage in stages[-1:] if state.lostStable else stages:
         gate = _stage_gate(kind, history, state, stage, bounds)
         if gate is not None:
             return gate

@@ -12,7 +12,7 @@ from gitops_rollout.rollout.state.gate import gate_mode
 from gitops_rollout.rollout.state.room import Shortage
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
-from tests.rollout.support.graphs import SIZES
+from tests.rollout.support.graphs import SIZES, graph
 from tests.rollout.support.observed import CLUSTER, mid_rollout
 
 
@@ -51,6 +51,7 @@ CASES = {
     "a load never ends": ((LOADING,), {"minutes": 90}, True),
     "no node matches": ((PENDING,), {"shortage": Shortage.NO_MATCHING_NODE}, True),
     "one is loading": ((CRASHING, LOADING), {}, False),
+    "a Ready pod does not serve yet": (((PodState.READY, ""),), {}, False),
     "all are being replaced": ((STOPPING,), {}, False),
     "they wait for GPUs": ((PENDING,), {"minutes": 90, "shortage": Shortage.NODES_FULL}, False),
     "a quota refuses them": ((), {"shortage": Shortage.QUEUE_FULL}, False),
@@ -64,6 +65,14 @@ def test_repair_starts_at_full_size_only_if_stable_is_lost(break_stable, pods, d
     state = stage.state
     assert (replicas_of(state, state.candidate) == SIZES) == is_lost
     assert replicas_of(state, state.stable) == (dict.fromkeys(SIZES, 0) if is_lost else SIZES)
+
+
+def test_lost_stable_keeps_its_replicas_until_the_last_step_is_approved(break_stable):
+    stage = mid_rollout(CLUSTER.steps[0].name)
+    before = replicas_of(stage.state, stage.state.stable)
+    state = break_stable(stage, CRASHING).run().state
+    assert (state.lostStable, replicas_of(state, state.stable)) == (True, before)
+    assert stage.run_pass().plan.gate.step == CLUSTER.steps[-1].name
 
 
 def test_repair_leaves_a_stable_that_the_policy_keeps(break_stable):
@@ -83,3 +92,11 @@ def test_repair_needs_a_merge_if_a_step_that_it_skips_does(break_stable):
         gate_mode(stage.plan_input().kind.under(stage.state.strategy), stage.state, planned.gate)
         is GateMode.MERGE
     )
+
+
+def test_next_commit_does_not_wait_for_a_repair_that_serves_nothing(break_stable):
+    stage = break_stable(mid_rollout(), CRASHING)
+    repair = stage.state.offered
+    stage.no |= {Fact(FactType.ROUTABLE, repair)}
+    assert stage.merge().run(times=2).state.candidate == repair
+    assert stage.source(graph("engine:3.0.0")).run(times=1).state.offered != repair
