@@ -243,10 +243,14 @@ def _count_stable_room(now: Allocation, name: str, candidate: int) -> int:
 
 
 def regrown_stable(now: Allocation) -> dict[str, int]:
-    """Return stable with the replicas that its traffic needs, as far as the surge has room for them."""
+    """Return stable with the replicas that its traffic needs, as far as the surge has room for them.
+
+    The rounding of the weight is not worth a model load: at 33%, 2 of 3 replicas are enough.
+    """
     result = dict(now.stable.published)
     for name, need in stable_need(now, may_lack=True).items():
         if name not in now.budget.rounds:
+            size = now.stable.wanted[name]
             room = _count_stable_room(now, name, now.candidate.published.get(name, 0))
-            result[name] = max(result[name], min(need, room))
+            result[name] = max(result[name], min(need, room, size - _count_within(size, now.route.weight)))
     return result

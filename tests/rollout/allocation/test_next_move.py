@@ -57,6 +57,11 @@ CASES = {
         HOLD,
         (Action.GROW_STABLE, 0, 4, 2),
     ),
+    "stable does not grow for the rounding of a weight": (
+        allocation(side(3, 2), side(3, 3, 1, unfit=2), 33),
+        HOLD,
+        (Action.WAIT, 33, 2, 3),
+    ),
     "stable grows only within the surge": (
         allocation(side(4, 2), side(4, 2, 0, unfit=2), 0, surge=1),
         HOLD,
