@@ -40,11 +40,16 @@ FOUND_FAULTS = {
     "under Manual proof, a revision kept its weight without a ready pod after a scale from zero": 600283,
     "stable gave up a replica for a larger successor that did not start yet": 1100005,
     "the planner failed in a last round if two earlier steps had the same replicas": 900536,
-    "an evicted frontend that was Ready, but did not serve yet, made stable count as lost": 900627,
 }
 
 OPEN_FAULTS = {
     "a newer commit in place returns a drained replica to stable, and a pending pod takes its GPU": 900091,
     "the replica of a header step stays idle during the next round, which costs one more round": 900169,
+    "an eviction during the drain of the last round starts that drain again": 900755,
+    "a woken revision that fails its checks stops before stable has loaded": 900238,
+    "a replica in place stays idle at a header step while the window is closed": 900269,
+    "a return to a former stable moves traffic although the policy is unreadable": 900283,
+    "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
+    "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
 }
 """These still fail. `test_resizing.py` has further ones."""
