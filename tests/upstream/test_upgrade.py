@@ -1,16 +1,23 @@
 """The last release begins a rollout on the real Kthena, and this version finishes it under requests."""
 
 import json
-from contextlib import ExitStack
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from datetime import timedelta
+from itertools import count
+from threading import Event
 
 import pytest
 
 from gitops_rollout.report.workload_status import status_of
 from tests.cluster.support.service_route import commit_objects, new_stage
 from tests.reconcile.support.services import SERVING, model_serving, service
+from tests.servers.api_server import wait_until
 from tests.servers.engine import PORT, Engine, serve_engine
+from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, disaggregated, with_spec
 from tests.upgrade.unpacking import start_passes, unpack_release
+from tests.upstream.clients import IMAGE
 from tests.upstream.kthena import RealController, Release, serve_kthena
 from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
@@ -49,13 +56,13 @@ def stage(request, tmp_path_factory):
         yield stage
 
 
-def list_pods(stage, version):
+def list_pods(stage, version, image="engine:"):
     """Return the UIDs of the pods of one version that are not being deleted."""
     pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
     return {
         pod["metadata"]["uid"]
         for pod in pods
-        if pod["spec"]["containers"][0]["image"] == f"engine:{version}"
+        if pod["spec"]["containers"][0]["image"] == image + version
         and "deletionTimestamp" not in pod["metadata"]
     }
 
@@ -100,3 +107,64 @@ def test_a_rollout_of_the_last_release_finishes_without_a_restart_or_a_second_ap
             stage.until("Stable", merges=0)
             assert clients.sample() == only("v2")
     assert (list_pods(stage, "v2"), len(candidate)) == (candidate, 4)
+
+
+@contextmanager
+def numbered_requests(kthena):
+    """Send requests with distinct prompts through the router, and collect the answer to each prompt."""
+    answers = {}
+    stopped = Event()
+
+    def send():
+        for number in count():
+            if stopped.wait(0.05):
+                return
+            answers[f"request {number}"] = kthena.complete("chat", prompt=f"request {number}")
+
+    with ThreadPoolExecutor(1) as pool:
+        sending = pool.submit(send)
+        try:
+            yield answers
+        finally:
+            stopped.set()
+            sending.result()
+
+
+def read_weights(stage):
+    rules = stage.live("ModelRoute", "chat-rollout").get("spec", {}).get("rules", ())
+    return [[target["weight"] for target in rule["targetModels"]] for rule in rules]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("capacity", "weights"),
+    [(None, [50, 50]), ({"maxSurge": 1}, [75, 25]), ({"maxSurge": 0, "maxUnavailable": 1}, [50, 50])],
+    ids=["spare GPUs", "one spare group", "no spare GPU"],
+)
+def test_prefill_and_decode_groups_finish_the_rollout_of_the_last_release(
+    environment, tmp_path, capacity, weights
+):
+    stage = environment.stage
+    stage.pace = 300
+    policy = {"proof": "Cluster", "gate": "Once", "steps": ["50%", "100%"], "capacity": capacity}
+    files = with_spec(disaggregated(EXAMPLE), "rollout.yaml", **policy)
+    environment.commit(with_spec(files, "chat.yaml", replicas=4))
+    with start_passes(unpack_release(RELEASE, tmp_path / "release")) as old:
+        run_old_until(stage, old, lambda: read_weights(stage) and len(list_pods(stage, OLD, IMAGE)) == 8)
+        wait_until(lambda: environment.kthena.complete("chat") == IMAGE + OLD)
+        with numbered_requests(environment.kthena) as answers:
+            merged = len(stage.merged)
+            stage.change(OLD, NEW)
+            run_old_until(stage, old, lambda: read_weights(stage) == [weights])
+            assert len(stage.merged) == merged + 1
+
+            stage.until("Stable", merges=0)
+            environment.settle()
+
+    started = [pod.image.removeprefix(IMAGE) for pod in environment.kubelet.started]
+    assert (started, stage.images()) == ([OLD] * 8 + [NEW] * 8, {IMAGE + NEW: 8})
+    assert set(answers.values()) == {IMAGE + OLD, IMAGE + NEW}
+    pods = defaultdict(list)
+    for served in environment.engines.served:
+        pods[served.body["prompt"]].append(("-prefill-" in served.pod, served.image))
+    assert all(pods[prompt] == [(True, image), (False, image)] for prompt, image in answers.items())
