@@ -1,7 +1,7 @@
 """Change a YAML document that a person wrote, and keep its comments and its layout."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from textwrap import indent
 from typing import NamedTuple
 
@@ -31,17 +31,49 @@ class _Composer(yaml.SafeLoader):
 
 def edit_document(text: str, wanted: Object) -> str:
     """Return the text of one readable document with this value. Only as a last resort is it written anew."""
-    edited = text.replace("\r\n", "\n").removesuffix("\n") + "\n"
-    root = yaml.compose(edited, _Composer)
+    written = text.replace("\r\n", "\n").removesuffix("\n") + "\n"
+    root = yaml.compose(written, _Composer)
     if root is None:
         return text + emit(wanted, sort=False)
-    edits = _compare(edited, root, load_single_or_none(edited.encode(), Limits()), wanted)
+    edits = _list_edits(written, wanted)
+    edited = _apply(written, edits)
+    if _read(edited) != wanted:  # an edit below an anchor has also changed its aliases
+        expanded = _apply(written, _expand_aliases(written, edits))
+        edited = _apply(expanded, _list_edits(expanded, wanted))
+    if _read(edited) != wanted:
+        edited = written[: root.start_mark.index] + emit(wanted, sort=False)
+    return edited.replace("\n", "\r\n") if "\r\n" in text else edited
+
+
+def _read(text: str) -> Json:
+    return load_single_or_none(text.encode(), Limits())
+
+
+def _list_edits(text: str, wanted: Object) -> list[_Edit]:
+    root = yaml.compose(text, _Composer)
+    return list(_compare(text, root, _read(text), wanted)) if root else []
+
+
+def _apply(text: str, edits: Iterable[_Edit]) -> str:
     # At one position, an addition to an inner collection was found first, and must come first.
     for start, end, replacement in sorted(edits, key=lambda edit: edit.start)[::-1]:
-        edited = edited[:start] + replacement + edited[end:]
-    if load_single_or_none(edited.encode(), Limits()) != wanted:  # as after an edit below an anchor
-        edited = edited[: root.start_mark.index] + emit(wanted, sort=False)
-    return edited.replace("\n", "\r\n") if "\r\n" in text else edited
+        text = text[:start] + replacement + text[end:]
+    return text
+
+
+def _expand_aliases(text: str, edits: list[_Edit]) -> Iterator[_Edit]:
+    """Replace each alias whose anchor the edits touch with its present value."""
+    loader = yaml.SafeLoader(text)
+    loader.get_event()  # type: ignore[no-untyped-call]  # the start of the stream
+    anchors = loader.anchors  # the loader starts a new table after the document
+    loader.compose_document()
+    for event in yaml.parse(text, yaml.SafeLoader):
+        if not (isinstance(event, yaml.AliasEvent) and event.start_mark and event.end_mark):
+            continue
+        node = anchors[event.anchor]
+        if any(edit.start <= node.end_mark.index and edit.end >= node.start_mark.index for edit in edits):
+            value = json.dumps(loader.construct_document(node), ensure_ascii=False, default=str)
+            yield _Edit(event.start_mark.index, event.end_mark.index, value)
 
 
 def _compare(text: str, node: yaml.Node, old: Json, new: Json) -> Iterator[_Edit]:

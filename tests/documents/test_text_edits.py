@@ -1,5 +1,7 @@
 """An edit of a person's YAML changes only the lines that it must."""
 
+import re
+
 import pytest
 import yaml
 from hypothesis import given
@@ -54,9 +56,42 @@ def test_removing_an_addition_restores_the_text():
     assert edit_document(edit_document(WRITTEN, marked), VALUE) == WRITTEN
 
 
-def test_edit_of_an_anchor_leaves_its_aliases_at_their_value():
-    wanted = with_at(VALUE, ("metadata", "name"), "embed")
-    assert yaml.safe_load(edit_document(WRITTEN, wanted)) == wanted
+ANCHORED = """\
+metadata:
+  name: &app chat  # short
+  annotations: &notes
+    # Who gets paged.
+    team: serving
+spec:
+  dependsOn: &needs
+    - name: gpu  # the driver
+    - name: &store cache
+  checks: *needs
+  store: *store
+  commonMetadata:
+    annotations: *notes  # the same
+  merged:
+    <<: *notes
+    tier: 1
+  labels: {app: *app}
+# The end.
+"""
+
+
+@pytest.mark.parametrize(
+    ("path", "new", "untouched"),
+    [
+        (("metadata", "name"), "embed", "*notes"),
+        (("metadata", "annotations", "skip"), "true", "*app"),
+        (("spec", "dependsOn"), [{"name": "gpu"}], "*app"),
+    ],
+)
+def test_edit_of_an_anchor_keeps_the_comments_and_the_values_of_its_aliases(path, new, untouched):
+    wanted = with_at(yaml.safe_load(ANCHORED), path, new)
+    edited = edit_document(ANCHORED, wanted)
+    assert yaml.safe_load(edited) == wanted
+    assert re.findall("#.*", edited) == re.findall("#.*", ANCHORED)
+    assert edited.count(untouched) == ANCHORED.count(untouched)
 
 
 KEYS = st.sampled_from("abc")
