@@ -3,6 +3,9 @@
 `increase()` is not suitable here. It extrapolates, needs two scrapes in every slice, and misses the first
 value of a new series, although most engines create an error series only with its first failures. The metric
 names of each inference engine are in the `COUNTERS` table of the `api` package.
+
+Queries are not shared between workloads. Each selects its pods by name, so they could only be joined with
+`or`. Joining 24 queries halves the service's CPU time, but Prometheus 2.42 then needs five times the CPU.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence

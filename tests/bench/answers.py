@@ -1,6 +1,11 @@
 """Count the probe's verdicts on simulated models: `python -m tests.bench.answers FIRST_SEED RUNS [PATTERN]`.
 
 The parser, the judge and the record of stable are the product's. Only a candidate that passes gets traffic.
+
+Half of the runs compare with a record of stable. Report only seeds that were not used to develop the rules.
+
+The arguments `940000 1000 'weaker|by luck|^leaks|^reasons in half|^calls tools'` select the seven sound kinds
+whose answers vary. The one that fails by chance knows 70 % of the answers, where stable knows 95 %.
 """
 
 import base64

@@ -2,6 +2,8 @@
 
 A pass runs in this process with the cache of the passes before it, as in the service. `diff` runs as a new
 process with an empty cache, as in CI, and compares two revisions of a checkout.
+
+Among 200, each action may take 1.5 times the CPU that it takes among 20.
 """
 
 import argparse

@@ -1,6 +1,13 @@
 """Probe harmless and degraded revisions of real models with `gitops-rollout probe`, and count the verdicts.
 
 Run it as `python -m tests.bench.changed_answers FOLDER`. It needs gguf, numpy and huggingface_hub.
+
+It takes over an hour of CPU time, and is not in CI. Each server has one thread and a context of 2,048 tokens.
+The probe gets `--timeout 2m`, `maxRatio: 20` and `answerChanges: [noTools]`, because the cores were busy and
+these models call no tools. `--time` uses the probe's default options.
+
+The engines are conda-forge's. Its llama.cpp has no AVX, so for the published figures its `libggml-cpu` was
+replaced by a native build of ggml 0.12.0.
 """
 
 import argparse

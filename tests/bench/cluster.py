@@ -2,6 +2,9 @@
 
 One pipeline observes and applies all of them. They are published, rest, get a new image, and wait at a gate.
 ModelServings come first, and then Deployments. A second number spreads those over that many namespaces.
+
+Waiting Deployments may take twice the requests and CPU of ModelServings. Their CPU meets that limit by less
+than the noise between runs.
 """
 
 import gc

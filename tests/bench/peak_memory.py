@@ -2,6 +2,9 @@
 
 The service starts with an empty cache, publishes all specs, and then opens a gate for one change. Meanwhile
 its metrics are scraped and the dashboard's list is loaded.
+
+The figures are resident memory, with the image's `MALLOC_` variables. The service polls, is scraped and
+serves its dashboard every 5 seconds. The sum with git varies with the processes that happen to run together.
 """
 
 import json

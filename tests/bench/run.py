@@ -1,4 +1,8 @@
-"""Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`."""
+"""Measure passes and commands in a large fleet: `python -m tests.bench.run [SPECS]`.
+
+Each command is a new process with the cache of the passes, and ten workloads have an open gate. The specs
+have no policy. `status NAME` also lints the policy of every workload that has one, at about 0.5 ms each.
+"""
 
 import gc
 import json

@@ -1,7 +1,26 @@
 """Give both tools the same revisions under the same traffic, and print what their users got.
 
-All rollouts run at once, each in its own namespace. docs/internals/benchmarks.md has the method.
-The file name keeps it out of the other test targets.
+docs/reference/performance.md has the results. The file name keeps this out of the other test targets.
+
+- Cluster: the real API server, scheduler, controller-manager, Traefik and Prometheus. Each rollout has its
+  own namespace and node. All run at once, which lengthens our passes. For the published figures, other tests
+  shared the two cores at a lower priority.
+- Workload: one Deployment of 4 replicas, with a readiness probe and a `preStop` sleep of 15 s. A stand-in
+  kubelet runs examples/trial/engine.py, which answers in 0.22 s and has no queue or cache. GPUs exist only as
+  a resource, and a model loads in 20 s.
+- Traffic: 2 requests a second through an HTTPRoute, without retries. Prometheus scrapes every 15 s.
+- Steps: 10, 50 and 100 % of the traffic, on 25, 75 and 100 % of the replicas. No duration is scaled down.
+- gitops-rollout: policy.yaml is that of `init --automatic`, with direct apply and default intervals. Without
+  a spare GPU it adds `init`'s `capacity`, and keeps the steps.
+- Argo Rollouts, with its Gateway API plugin v0.15.0: argo-rollout.yaml has `workloadRef`,
+  `dynamicStableScale` and `progressDeadlineAbort`. The background analysis in argo-analysis.yaml has our
+  limits: 1 % errors, and 1.5 times stable's mean time to the first token and per token. It runs every minute,
+  without a warm-up, and has the `failureLimit: 3` of Argo Rollouts' manual. Without a spare GPU,
+  argo-rollout-full.yaml has `maxSurge: 0` and no traffic routing, which would ignore that limit.
+
+Minutes count from the commit, or from the edit of the Deployment. Bad answers count until a minute after the
+verdict. `CASES="errors slow"`, `RUNS`, `SOAK`, `PAUSES` and `RATE` change the cases, the repetitions, our
+soak, Argo Rollouts' pauses and the requests a second.
 """
 
 import json

@@ -1,6 +1,17 @@
 """Report how rollouts end on realistic traffic: `python -m tests.bench.traffic [SEEDS [CANDIDATE...]]`.
 
 Each seed runs every combination of traffic, routing and utilisation. Misses are printed in full.
+
+- The traffic is the conversation trace of Mooncake (Moonshot AI, Apache 2.0), or seeded conversations of six
+  turns on average. On both revisions, clients make a mistake in 2 % of their requests and cancel 3 %.
+- Routing is random or cache-aware.
+- Before the rollout, the pods are busy for 30 % or 80 % of the time. Seeds alternate between 2, 4 and 10
+  replicas. The rows with longer latencies alternate between five base latencies.
+- Quiet services get single requests in place of the recording, and are evaluated every 4 minutes after a full
+  soak. Their probe is not repeated, and their bad candidates are taken to have passed it.
+
+The engine is a model, not a measured one: its cache never evicts, and scrapes have no delay. Report only
+seeds that were not used to develop the rules.
 """
 
 import os

@@ -2,6 +2,10 @@
 
 The simulator runs the production planner, with models that load for 40 minutes. Requests follow its route
 into its ready pods, and the production checks judge them. So every pod has the load that our sizing gives it.
+
+A client leaves a queue after 10 minutes. Half of the services have 2 replicas and half have 4; with downtime
+they have one. Steps and checks are `init`'s. The `max` rows replace each `maxRatio` with 1.5 times stable's
+p95 before the rollout.
 """
 
 import json
