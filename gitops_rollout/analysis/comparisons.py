@@ -5,7 +5,8 @@ bucket. Its share of slow requests shows a longer tail. If the candidate has mor
 for the latency that `equal_work` attributes to that.
 
 A histogram does not show where in its bucket a latency lies. So the candidate's requests count as slow only
-from a bucket edge that is at least `maxRatio` times the edge for stable's.
+from a bucket edge that is at least `maxRatio` times the edge for stable's. A tail that moves by only one
+bucket therefore shows only in the mean.
 """
 
 from collections.abc import Callable, Iterator, Sequence

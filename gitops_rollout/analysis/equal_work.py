@@ -11,6 +11,9 @@ recent past shows what a higher load does to it:
 
 A difference in work only ever excuses the candidate. Less work is not held against it, because an engine with
 spare capacity is hardly faster for that.
+
+At equal work, `itl` compares only the mean, because the slowest tokens are those that wait for other
+requests' prompts.
 """
 
 from collections.abc import Callable

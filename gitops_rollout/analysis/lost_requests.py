@@ -10,6 +10,10 @@ leaves early, as a failure of the backend.
 A request that hangs while its client waits never ends, so no counter shows it. It shows as a lasting rise of
 the requests in flight, beyond what the duration of stable's requests and the candidate's queue explain.
 
+At 100 % of the traffic, the candidate is compared with the time before the step, and the tolerance is two
+points. Before the last step, a small sample may show more of an excess, because the next step has more
+requests to decide on.
+
 Every `start` and `end` is a number of slices.
 """
 

@@ -6,6 +6,13 @@ a fault passes after a longer soak.
 
 Few requests in the metrics are not yet a quiet service. Both revisions must be scraped, and the candidate
 must have completed the requests that were due.
+
+`lowTraffic: Pass` does not apply below `minRequests`, or while a request hangs. A probe that only lists
+models, or that was passed by hand, does not stand in for requests.
+
+Engines count the probe's requests like any others. So the rollout file records when a probe was repeated and
+when stable's answers were recorded, and presets and drains ignore the requests of those minutes. A probe that
+stays undecided hides at most 15 minutes.
 """
 
 from collections.abc import Sequence

@@ -1,6 +1,10 @@
 """Fail `errors` under `soak: Auto` as soon as the failures of all steps together rule out chance.
 
 The current step is also tested alone, so that earlier successes cannot hide a fault that needs its load.
+
+This is Wald's sequential test. The failures must fall into three slices that span two minutes, and a slice
+counts little more than one failure. With a written `warmup`, steps are not added up. Dynamo before 1.6 gets
+no such test.
 """
 
 from gitops_rollout.analysis.lost_requests import read_requests

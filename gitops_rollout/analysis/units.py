@@ -2,6 +2,9 @@
 
 vLLM and SGLang count each input of a batch, and each of a request's `n` answers, as a request. Failures are
 counted once, by the HTTP server. Nor are the inputs of one batch independent evidence of a latency.
+
+So the engine's counters are divided by the answers per request: the finished answers over the 2xx of
+inference endpoints. Where vLLM's requests have several prompts, a hang before the first token can be hidden.
 """
 
 from collections.abc import Iterable, Sequence

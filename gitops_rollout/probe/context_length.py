@@ -1,6 +1,10 @@
 """Compare how much of a prompt each revision reads, and how much of its model is on the GPU. No I/O.
 
 Ollama cuts the beginning off a prompt that does not fit, and moves layers to the CPU, both without an error.
+
+A difference is only mentioned for a renamed or approved model, unless that has left the GPU entirely. So is a
+smaller share on the GPU if the GPU is shared or the candidate has traffic, and another count of a short
+prompt's tokens.
 """
 
 from dataclasses import dataclass, field

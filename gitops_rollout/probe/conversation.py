@@ -12,6 +12,9 @@ The candidate fails only where stable succeeds, and only repeatedly:
     is `maxRatio` times as slow            8 pairs of 8, or 2 more for each slow answer of stable
 
 The client withholds a request that could harm an engine (`engines`), which then counts as refused.
+
+SGLang and llama.cpp answer any model name with their one base model. That counts for a name which the
+candidate does not list only if this model replaces stable's, and never for a lost adapter or a second model.
 """
 
 import json

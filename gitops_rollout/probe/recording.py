@@ -1,6 +1,11 @@
 """Record stable's answers before it stops, and replay them beside the candidate's. No I/O.
 
 Both run the ordinary probe through a `Send` that calls one pod and returns its reply for both revisions.
+
+The record in `rollout.yaml` has each request's status, token count and timing, the model names, the grades
+and form of the built-in answers, the engine's own numbers, log-probabilities and a summary of the vectors. It
+has no error message, and no name that seems to hold a credential. If an earlier release wrote it, the form of
+answers is not compared.
 """
 
 from dataclasses import dataclass, field, replace
