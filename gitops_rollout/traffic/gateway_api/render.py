@@ -24,7 +24,11 @@ from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, owner_labels, po
 from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: PLC0414  # a released name
 
 IDLE_PATH = "/gitops-rollout-idle"
-"""The start of an idle route's only path, which no engine serves."""
+"""The start of an idle route's only path, which no engine serves.
+
+agentgateway serves a new route a few milliseconds before its gateway policies. So such a route is first
+published idle, and a second `attach` gives it the user's rules.
+"""
 
 
 def render_route(key: WorkloadKey, gateway: Gateway, split: TrafficSplit) -> Object:
