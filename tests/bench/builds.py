@@ -4,6 +4,9 @@ A pass runs in this process with the cache of the passes before it, as in the se
 process with an empty cache, as in CI, and compares two revisions of a checkout.
 
 Among 200, each action may take 1.5 times the CPU that it takes among 20.
+
+A root kustomization is rebuilt whole if it has fewer than eight folders, folders that refer to each other, or
+its own patches, replacements, components or generators.
 """
 
 import argparse
