@@ -75,6 +75,13 @@ def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_
     assert_planner_has_its_counts(simulation, 4, WORKERS if has_adapter else ())
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the total is not converted between sizes")
+def test_workers_of_half_the_size_get_all_traffic_with_as_many_gpus():
+    simulation = begin(planned_source(1, gpus=(2, 1)), load=4)
+    snapshot = run_until(simulation, lambda state: state.published.weight == 100)
+    assert count_workers(snapshot, snapshot.state.candidate) == 8
+
+
 def test_status_says_that_a_planner_is_stopped():
     simulation = begin(planned_source(1), load=4)
     key = simulation.world.location.key

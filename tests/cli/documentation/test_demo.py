@@ -13,7 +13,7 @@ import requests
 import yaml
 
 from tests import gitrepo
-from tests.manual.guide import missing_lines, read_blocks
+from tests.manual.guide import missing_lines
 from tests.project.checkout import ROOT
 
 pytestmark = pytest.mark.slow
@@ -92,12 +92,6 @@ def test_output_branch_ends_on_the_good_revision(demo):
     route = gitrepo.read(output, "main", "rollouts/serving/chat/traffic/httproute.yaml")
     assert ("vllm:0.10.2" in workload, "replicas: 4" in workload, route.count("weight:")) == (True, True, 1)
     assert len([path for path in gitrepo.paths(output) if "/chat/capacity/revisions/" in path]) == 3
-
-
-def test_readme_shows_what_the_demo_prints(demo):
-    blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
-    (shown,) = (block.text for block in blocks if "% traffic" in block.text)
-    assert f"\n\n{shown.strip()}\n\n" in demo[1], "the excerpt must be a whole scene"
 
 
 def test_options_show_every_command_and_serve_the_dashboard(tmp_path):

@@ -1,4 +1,4 @@
-"""The README's policy leads to the pull request that it quotes."""
+"""The README's policy for a Deployment leads to the pull request that it quotes."""
 
 from gitops_rollout.gates.metadata import GateBranch, parse_gate_metadata
 from gitops_rollout.gates.text.pull_request_body import render_pull_request
@@ -9,6 +9,7 @@ from tests.reconcile.support import single_replica
 from tests.servers.engine import Engine
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
+(DEPLOYMENT,) = (block.text for block in read_blocks(README) if "workload: Deployment" in block.text)
 ANSWERS = {
     "0.10.1": {
         "Who is Biscuit?": ("The captain's parrot.", 0.8),
@@ -44,10 +45,9 @@ class ScriptedEngine:
 
 
 def test_policy_stops_changed_answers_with_the_quoted_pull_request(tmp_path, monkeypatch):
-    (policy,) = (block.text for block in read_blocks(README) if block.language == "yaml")
     with single_replica.open_owner(tmp_path, monkeypatch) as owner:
         monkeypatch.setattr(single_replica, "Engine", lambda **_: ScriptedEngine(ANSWERS[owner.started[-1]]))
-        monkeypatch.setattr(owner, "write_policy", lambda: owner.commit({"specs/rollout.yaml": policy}))
+        monkeypatch.setattr(owner, "write_policy", lambda: owner.commit({"specs/rollout.yaml": DEPLOYMENT}))
         owner.adopt(replicas=4, tag="0.10.1")
         owner.write("0.10.2", replicas=4)
         owner.run_until(lambda: owner.gates() and "distance" in owner.gate_text(), merging=False)

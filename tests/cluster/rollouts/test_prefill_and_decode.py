@@ -4,6 +4,7 @@ import secrets
 from collections import Counter
 from dataclasses import dataclass, field
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +12,8 @@ from tests.cli.shell import create_team
 from tests.cluster.support import disaggregated
 from tests.cluster.support.installation import kubectl
 from tests.cluster.support.stage import KthenaPlayers
+from tests.manual.guide import read_blocks
+from tests.project.checkout import ROOT
 from tests.servers.api_server import ApiServer
 from tests.servers.crds import GATEWAYS, KTHENA, ROUTES, install_crds
 from tests.servers.engine import Engines
@@ -80,3 +83,18 @@ def test_no_pair_crosses_revisions_while_the_groups_grow(stage):
 def test_no_pair_crosses_revisions_in_an_abort(stage):
     disaggregated.abort_at_half(stage, stable=1)
     assert set(stage.players[-1].pairs) == {("1", "1"), ("3", "3")}
+
+
+def test_fleet_policy_of_the_readme_takes_one_merge_and_one_spare_group(stage):
+    blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
+    (policy,) = (block.text for block in blocks if "ModelServing/chat" in block.text)
+    stage.team.commit({"chat-rollout.yaml": policy.replace(" serving}", f" {stage.namespace}}}")})
+    stage.until("Stable", merges=0)
+    groups = []
+    stage.players.append(SimpleNamespace(tick=lambda: groups.append(disaggregated.count_groups(stage))))
+
+    disaggregated.commit(stage, disaggregated.fleet(2))
+    stage.until("Stable", merges=1)
+
+    assert (groups[-1], {count.total() for count in groups}) == ({2: 4}, {4, 5})
+    assert set(stage.players[-2].pairs) == {("1", "1"), ("2", "2")}

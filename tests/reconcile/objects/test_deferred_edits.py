@@ -405,6 +405,20 @@ def test_secret_outlives_the_edit_that_renames_it_until_no_revision_needs_it(wor
     assert (set(selected(world, "chat")), list_produced(world)) == ({"3"}, ["third"])
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the names in a SopsSecret are not read")
+def test_secret_outlives_the_edit_of_a_sops_secret_that_renames_it(world):
+    def rename(name, tag):
+        templates = [{"name": name, "stringData": {"token": "ENC[AES256_GCM,data:YQ==,type:str]"}}]
+        secret = thing("isindir.github.com/v1alpha3", "SopsSecret", spec={"secretTemplates": templates})
+        reference = "key: token\n                  name: "
+        return {"secret": secret, "chat": chat(tag).replace(f"{reference}chat", reference + name)}
+
+    start(world, **rename("first", 1))
+    commit(world, **rename("second", 2))
+    published = (yaml.safe_load(world.read(path)) for path in world.tree() if "/_others/sopssecret" in path)
+    assert "first" in [entry["name"] for value in published for entry in value["spec"]["secretTemplates"]]
+
+
 @pytest.mark.parametrize("write", [sealed, external])
 def test_named_key_of_a_generated_secret_stays_through_an_abort(world, write):
     start(world, secret=write(token="a", revoked="b"))

@@ -1,4 +1,4 @@
-"""A prefill/decode graph with a Dynamo planner, and one GPU for each worker."""
+"""A prefill/decode graph with a Dynamo planner, and by default one GPU for each worker."""
 
 import json
 from copy import deepcopy
@@ -28,11 +28,11 @@ PARALLEL = """\
 """
 
 
-def planned_graph(image, replicas, *, has_adapter=False, has_planner=True, arguments=()):
+def planned_graph(image, replicas, *, has_adapter=False, has_planner=True, arguments=(), gpus=1):
     graph = yaml.safe_load(beta(image, {"Frontend": 1, "Prefill": replicas, "Decode": replicas}))
     frontend, *workers = graph["spec"]["components"]
     for worker in workers:
-        worker["podTemplate"]["spec"]["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": 1}}
+        worker["podTemplate"]["spec"]["containers"][0]["resources"] = {"limits": {"nvidia.com/gpu": gpus}}
         if has_adapter:
             worker["scalingAdapter"] = {}
     if has_planner:
@@ -42,11 +42,12 @@ def planned_graph(image, replicas, *, has_adapter=False, has_planner=True, argum
     return graph
 
 
-def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, planners=(BEFORE, AFTER), **options):
-    manifests = {
-        state: json.dumps(planned_graph(image, replicas, has_planner=state in planners, **options)).encode()
-        for state, image in ((BEFORE, "a"), (AFTER, "b"))
+def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, planners=(BEFORE, AFTER), gpus=(1, 1), **options):
+    graphs = {
+        state: planned_graph(image, replicas, has_planner=state in planners, gpus=size, **options)
+        for state, image, size in zip((BEFORE, AFTER), "ab", gpus, strict=True)
     }
+    manifests = {state: json.dumps(graph).encode() for state, graph in graphs.items()}
     files = {"policy.yaml": (POLICY + policy).encode()}
     return SimulatedSource(manifests, dict.fromkeys(manifests, "workload.yaml"), files, Kthena.V1_0)
 
