@@ -3,9 +3,8 @@
 Neither tool runs here, and their CRDs are stand-ins. tests/project checks the files that the page applies.
 """
 
-import re
-
 import pytest
+import yaml
 
 from tests.cluster.conftest import stage_example
 from tests.manual.clusters import connect, define_kind, get, own_cluster
@@ -39,7 +38,7 @@ def test_the_objects_of_both_tools_are_installed(guide, tmp_path):
         assert get(guide, f"secret {secret} -n flux-system")["data"].keys() == {"username", "password"}
 
 
-@follows(PAGE, "Confirm that traffic has moved")
+@follows(PAGE, "When a folder does not sync")
 def test_the_live_route_shows_the_published_seq_and_its_conditions(guide, server, tmp_path):
     stage = stage_example(server, tmp_path, "05-canary-by-requests")
     create_gateway(server, CONTROLLER, stage.namespace, "inference-gateway")
@@ -47,15 +46,19 @@ def test_the_live_route_shows_the_published_seq_and_its_conditions(guide, server
     stage.ran_before("chat.yaml", "route.yaml")
     stage.until("Stable")
     connect(guide, server)
-    guide.replace("rollouts/serving", f"rollouts/{stage.namespace}")
     guide.shell(f"git clone {stage.team.output} .")
+    route = f"rollouts/{stage.namespace}/chat/traffic/httproute.yaml"
 
-    output = guide.run()
+    published = yaml.safe_load((guide.folder / route).read_text(encoding="utf-8"))
+    live = get(guide, f"-f {route}")
 
-    published, live = re.findall(r"seq\D+(\d+)", output)
-    (generation,) = re.findall(r"generation (\d+)", output)
-    assert published == live
-    assert f"inference-gateway: Accepted=True@{generation} ResolvedRefs=True@{generation}" in output
+    seq = "gitops-rollout.io/seq"
+    assert live["metadata"]["annotations"][seq] == published["metadata"]["annotations"][seq]
+    (parent,) = live["status"]["parents"]
+    assert parent["parentRef"]["name"] == "inference-gateway"
+    conditions = {(c["type"], c["status"], c["observedGeneration"]) for c in parent["conditions"]}
+    generation = live["metadata"]["generation"]
+    assert {("Accepted", "True", generation), ("ResolvedRefs", "True", generation)} <= conditions
 
 
 @follows(PAGE, "Move a folder from Argo CD or Flux")

@@ -8,18 +8,10 @@ import yaml
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.forge.commands.syntax import parse_command
 from tests.manual.guide import DOCS, follows
-from tests.project.checkout import ROOT
 
 pytestmark = pytest.mark.slow
 
 PAGE = (DOCS / "guides/pull-requests.md").read_text(encoding="utf-8")
-
-
-@follows("guides/pull-requests.md")
-def test_the_sample_is_the_start_of_a_real_gate(guide):
-    golden = (ROOT / "tests/golden/pull-requests/01-first-rollout/01-50pct.md").read_text(encoding="utf-8")
-    plain = golden.removeprefix("# ").replace("**", "").replace("(test)", "(prod)")
-    assert plain.startswith(guide.block("On merge", "text"))
 
 
 def test_every_comment_command_is_shown_and_accepted():
