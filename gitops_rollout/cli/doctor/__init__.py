@@ -7,8 +7,7 @@ then calls the other modules. `fleet` previews the objects that will be publishe
 
 - Git and the forge: `forge_checks` reads permissions and branch rules, and `gate_rehearsal` tries a gate's
   pushes.
-- The source: `program_checks` reports a missing kustomize or helm, and `effect_checks` the fields without
-  effect.
+- The source: `effect_checks` reports the fields without effect.
 - The cluster: `cluster_checks` and `permissions` compare it with the published objects. `schema_checks`
   covers CRDs and dry runs, `policy_checks` a gateway's policies, and `sync_checks` Flux and Argo CD.
 - Metrics: `metric_checks` tries each policy's queries with `series_probe`. `label_checks` tests that

@@ -27,7 +27,6 @@ from gitops_rollout.cli.doctor.permissions import (
     required_permissions,
 )
 from gitops_rollout.cli.doctor.policy_checks import check_attached_policies
-from gitops_rollout.cli.doctor.program_checks import check_programs
 from gitops_rollout.cli.doctor.schema_checks import check_dry_run_permissions, check_schemas
 from gitops_rollout.cli.doctor.sync_checks import check_sync_requests
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
@@ -37,9 +36,11 @@ from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expir
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, SYNC_CLUSTER_CACHE, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.probe.prober import _load_probe_tls, read_key_file
+from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
 _YES = Finding(Answer.YES)
+_PROGRAMS = {"HELM_MISSING": "helm", "KUSTOMIZE_MISSING": "kustomize"}
 _PROTECTED_MESSAGE = (
     "its protection rejects the service's commits, which blocks rollouts and rollbacks: allow the service's "
     "account to push to it (docs/guides/forges.md)"
@@ -209,3 +210,10 @@ def _check_forge(runner: PipelineRunner, forge_settings: ForgeSettings) -> Findi
     if may_publish is None:
         return Finding(Answer.UNKNOWN, f"pull requests are readable; output branch: {_HIDDEN_RULE_MESSAGE}")
     return _YES if may_publish else Finding(Answer.NO, f"the output branch: {_PROTECTED_MESSAGE}")
+
+
+def check_programs(report: Report) -> Iterator[tuple[str, Finding]]:
+    """Yield a finding for each program that a preview of the next pass found missing."""
+    for code, name in _PROGRAMS.items():
+        if problem := next((problem for problem in report.problems if problem.code == code), None):
+            yield name, Finding(Answer.NO, str(problem))

@@ -32,7 +32,7 @@ from gitops_rollout.rollout.allocation.publish import (
     with_confirmed_split,
 )
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, Published, State
 from gitops_rollout.rollout.state.partition_math import build_stages
@@ -41,7 +41,7 @@ from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.parallel import creation, no_surge, sizing
+from gitops_rollout.rollout.strategies.parallel import creation, downtime, no_surge, sizing
 from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.traffic import draining, own_routes
 from gitops_rollout.rollout.traffic.shutdown_order import components_behind_frontends
@@ -290,6 +290,20 @@ def lower_weight_before_scaling(
     scaled = scale_graphs(inputs, builder, new_controls).state
     weight = refit.weight_for_counts(describe(kind, history, state), describe(kind, history, scaled))
     return (publish_weight(builder, weight), True) if weight < state.published.weight else (builder, False)
+
+
+def apply_capacity(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Resize both revisions for a changed `capacity`. The rest of the running step follows in rounds."""
+    state = builder.state
+    graph = state.graph(state.candidate)
+    if not builder.rolling_out or graph is None or state.published.traffic_percent == 100:
+        return builder
+    # A candidate that has traffic has found room beside stable.
+    if not state.published.traffic_percent and downtime.must_stop_stable(inputs, builder, graph):
+        message = "downtime is now accepted: the candidate stops, then a new gate opens"
+        return end_attempt(builder).note("DRAINS_FIRST", message)
+    move = refit.fit_new_budget(describe(inputs.kind, builder.history, state))
+    return publish_move(inputs.kind, builder, move)
 
 
 def scale_graphs(inputs: PlanInput, builder: PlanBuilder, new_controls: Object) -> PlanBuilder:

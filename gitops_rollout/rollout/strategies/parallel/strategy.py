@@ -16,13 +16,7 @@ from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
 from gitops_rollout.rollout.strategies.ordinals.strategy import Ordinals
-from gitops_rollout.rollout.strategies.parallel import (
-    capacity_change,
-    lifecycle,
-    manual_edits,
-    next_gate,
-    sizing,
-)
+from gitops_rollout.rollout.strategies.parallel import lifecycle, manual_edits, next_gate, sizing
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +37,7 @@ class Parallel(Ordinals):
         return lifecycle.scale_graphs(inputs, builder, coming)
 
     def apply_capacity(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-        return capacity_change.apply_capacity(inputs, builder)
+        return lifecycle.apply_capacity(inputs, builder)
 
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
         return next_gate.next_parallel_gate(kind, history, state, land)
