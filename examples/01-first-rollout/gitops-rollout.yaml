@@ -1,5 +1,5 @@
 pipelines:
 - source: {url: "https://git.example.com/serving/specs.git"}
   output: {url: "https://git.example.com/serving/rollouts.git"}
-  kthena: v1.1
+  kthena: v1.0
   configMaps: Versioned

@@ -162,7 +162,7 @@ def test_a_comment_aborts_while_a_pass_runs_and_is_answered_once(tmp_path, work)
 
 @pytest.mark.real
 def test_a_crashing_candidate_is_rolled_back_without_the_source(server, tmp_path, work):
-    stage = stage_example(server, tmp_path, "01-first-rollout", apply=True)
+    stage = stage_example(server, tmp_path, "14-in-place", apply=True)
     stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
     stage.until("Stable")
     stage.player.stuck.add("registry.example.com/vllm:0.10.2")

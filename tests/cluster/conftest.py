@@ -55,4 +55,4 @@ def canary(server: ApiServer, tmp_path: Path) -> Stage:
 @pytest.fixture
 def groups(server: ApiServer, tmp_path: Path) -> Stage:
     """Example 01, a ModelServing of four groups without a route. Nothing is deployed yet."""
-    return stage_example(server, tmp_path, "01-first-rollout")
+    return stage_example(server, tmp_path, "14-in-place")

@@ -29,7 +29,7 @@ spec: {workload: dgd/assist, strategy: InPlace, steps: [1, 100%%]}
 @pytest.fixture
 def stage(server, tmp_path):
     """A source with the ConfigMap `engine` and two groups of `chat` that read it. Nothing is deployed yet."""
-    stage = stage_example(server, tmp_path, "01-first-rollout", configMaps="Versioned")
+    stage = stage_example(server, tmp_path, "14-in-place", configMaps="Versioned")
     manifest = serving(role(entry=reading()), replicas=2)
     manifest["metadata"]["namespace"] = stage.namespace
     others = {path.removeprefix("specs/"): None for path in gitrepo.paths(stage.team.source)}

@@ -15,7 +15,7 @@ from tests.reconcile.support.world import World, codes
 pytestmark = pytest.mark.slow
 
 EXAMPLES = {
-    "01-first-rollout": ("0.10.1", "0.10.2"),
+    "14-in-place": ("0.10.1", "0.10.2"),
     "05-canary-by-requests": ("0.10.1", "0.10.2"),
     "06-graph-by-requests": ("1.1.0", "1.1.1"),
 }

@@ -45,7 +45,7 @@ class Journey:
         if exporter:
             settings["metrics"] = {"url": exporter.url}
         install_crds(server, DYNAMO)
-        self.stage = stage = stage_example(server, folder, "01-first-rollout", **settings)
+        self.stage = stage = stage_example(server, folder, "14-in-place", **settings)
         stage.settings["timeout"] = "60s"
         # In the past, because Prometheus may refuse samples from the future.
         stage.now, stage.pace = datetime.now(UTC) - timedelta(days=1), PASS_SECONDS

@@ -17,7 +17,7 @@ PAGE = (DOCS / "guides/pull-requests.md").read_text(encoding="utf-8")
 
 @follows("guides/pull-requests.md")
 def test_the_sample_is_the_start_of_a_real_gate(guide):
-    golden = (ROOT / "tests/golden/pull-requests/01-first-rollout/01-50pct.md").read_text(encoding="utf-8")
+    golden = (ROOT / "tests/golden/pull-requests/14-in-place/01-50pct.md").read_text(encoding="utf-8")
     plain = golden.removeprefix("# ").replace("**", "").replace("(test)", "(prod)")
     assert plain.startswith(guide.block("On merge", "text"))
 

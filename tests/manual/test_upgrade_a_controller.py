@@ -17,7 +17,7 @@ from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
 
 @follows("operate/upgrade-a-controller.md")
 def test_the_preview_passes_and_parking_replaces_no_pod(guide, server, tmp_path):
-    stage = stage_example(server, tmp_path, "01-first-rollout", kthena="v1.0")
+    stage = stage_example(server, tmp_path, "14-in-place", kthena="v1.0")
     stage.players = [KthenaPlayer(server, stage.namespace, "chat", Kthena("v1.0"))]
     stage.until("Stable")
     connect(guide, server)

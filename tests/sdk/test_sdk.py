@@ -9,8 +9,8 @@ from gitops_rollout import sdk
 from tests import gitrepo
 from tests.project.checkout import ROOT
 
-CHAT = (ROOT / "examples/01-first-rollout/specs/chat.yaml").read_text("utf-8")
-POLICY = (ROOT / "examples/01-first-rollout/specs/policy.yaml").read_text("utf-8")
+CHAT = (ROOT / "examples/14-in-place/specs/chat.yaml").read_text("utf-8")
+POLICY = (ROOT / "examples/14-in-place/specs/policy.yaml").read_text("utf-8")
 NEW_IMAGE = CHAT.replace("0.10.1", "0.10.2")
 KEY = sdk.WorkloadKey("serving", "ModelServing", "chat")
 

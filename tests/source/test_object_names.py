@@ -66,7 +66,7 @@ def test_each_name_gets_a_portable_file_and_its_namespace(tmp_path):
 
 
 def test_each_name_is_applied_and_pruned_as_itself(server, tmp_path):
-    stage = stage_example(server, tmp_path, "01-first-rollout", apply=True)
+    stage = stage_example(server, tmp_path, "14-in-place", apply=True)
     stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
     for names in (ROLES, [name for name in ROLES if name != "reader?all"]):
         stage.team.commit({"roles.yaml": roles(names, namespace=stage.namespace)})

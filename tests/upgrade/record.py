@@ -163,7 +163,10 @@ def replace_text(files, replacements):
 
 
 def read_specs(checkout, scenario, namespace):
-    paths = (checkout / "examples" / scenario.example / "specs").iterdir() if scenario.example else ()
+    example = scenario.example
+    if example == "14-in-place" and not (checkout / "examples" / example).exists():
+        example = "01-first-rollout"  # its folder before 0.5.0
+    paths = (checkout / "examples" / example / "specs").iterdir() if example else ()
     files = {path.name: path.read_text(encoding="utf-8") for path in paths}
     files |= {name: files.get(name, "") + text for name, text in scenario.appended.items()}
     files = replace_text(files, scenario.replaced)

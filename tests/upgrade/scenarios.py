@@ -118,8 +118,8 @@ def on_kthena_router(model, policy, replicas):
 
 
 SCENARIOS = {
-    "groups": Scenario("01-first-rollout", {"policy.yaml": PRESETS}, MAIN),
-    "groups-default": Scenario("01-first-rollout"),
+    "groups": Scenario("14-in-place", {"policy.yaml": PRESETS}, MAIN),
+    "groups-default": Scenario("14-in-place"),
     "roles": Scenario("02-role-by-role", settings=MAIN),
     "roles-default": Scenario("02-role-by-role"),
     "traffic": Scenario("05-canary-by-requests", {"rollout.yaml": PRESETS}, MAIN),
@@ -209,7 +209,7 @@ SCENARIOS = {
         **on_kthena_router("postponed", f"  gate: Once\n{NO_SURGE}", 2), lacks_room=True
     ),
     "cluster-downtime": Scenario(**on_kthena_router("downtime", DOWNTIME, 1), lacks_room=True),
-    "cluster-groups": Scenario("01-first-rollout", {"policy.yaml": QUERY}, MAIN, cluster=True),
+    "cluster-groups": Scenario("14-in-place", {"policy.yaml": QUERY}, MAIN, cluster=True),
     "cluster-graph-traffic": Scenario("06-graph-by-requests", {"rollout.yaml": QUERY}, cluster=True),
     "cluster-graph-in-place": Scenario(
         "04-dynamo-graph",

@@ -142,7 +142,7 @@ class Fleet:
         return path
 
     def _commit_specs(self, tag):
-        (spec,) = read_yaml_documents(ROOT / "examples/01-first-rollout/specs/chat.yaml")
+        (spec,) = read_yaml_documents(ROOT / "examples/14-in-place/specs/chat.yaml")
         spec["spec"]["replicas"] = 1
         (role,) = spec["spec"]["template"]["roles"]
         role["name"] = "server"

@@ -14,6 +14,7 @@ spec:
       workerReplicas: 0
       entryTemplate:
         spec:
+          terminationGracePeriodSeconds: 90
           containers:
           - name: main
             image: registry.example.com/vllm:0.10.1
@@ -23,6 +24,8 @@ spec:
               containerPort: 8000
             readinessProbe:
               httpGet: {path: /health, port: 8000}
+            lifecycle:
+              preStop: {sleep: {seconds: 60}}  # lets running requests finish
             resources:
               limits:
                 nvidia.com/gpu: 1

@@ -52,7 +52,8 @@ ROUTER_GATES = (
     *("all", "all-traffic", "drained"),
 )
 EXAMPLES = [
-    Example("01-first-rollout", "chat", "chat.yaml", "0.10.1", "0.10.2", ("1", "50pct", "100pct")),
+    Example("01-first-rollout", "chat", "chat.yaml", "0.10.1", "0.10.2", ("1", "50pct", "100pct", "drained")),
+    Example("14-in-place", "chat", "chat.yaml", "0.10.1", "0.10.2", ("1", "50pct", "100pct")),
     Example("02-role-by-role", "search", "search.yaml", "0.5.2", "0.5.3", ("1", "100pct")),
     Example("10-engine-config", "chat", "engine.yaml", "dtype: auto", "dtype: fp8", ("1", "100pct")),
     Example("04-dynamo-graph", "answers", "answers.yaml", "1.1.0", "1.1.1", ("all",)),

@@ -17,7 +17,7 @@ def stage(server, tmp_path):
         body = [{"path": f"{STRATEGY}/updateMethod", **operation}]
         assert server.ask("PATCH", CRD, body, "application/json-patch+json").status == 200
 
-    stage = stage_example(server, tmp_path, "01-first-rollout", kthena="v1.1")
+    stage = stage_example(server, tmp_path, "14-in-place", kthena="v1.1")
     stage.players = [KthenaPlayer(server, stage.namespace, "chat", Kthena.V1_1)]
     manifest = serving(replicas=2, policy="steps", extra="  rolloutStrategy: {updateMethod: InPlace}\n")
     stage.team.commit(

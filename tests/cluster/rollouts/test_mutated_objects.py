@@ -51,7 +51,7 @@ def codes(report: Report) -> tuple[list[str], list[str]]:
 def test_a_mutated_workload_is_rolled_out_and_aborted(
     server: ApiServer, tmp_path: Path, apply: bool, respeller: str
 ) -> None:
-    stage = stage_example(server, tmp_path, "01-first-rollout", apply=apply)
+    stage = stage_example(server, tmp_path, "14-in-place", apply=apply)
     stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
     stage.change("          containers:", "          tolerations: []\n          containers:")
     stage.change("nvidia.com/gpu: 1", 'nvidia.com/gpu: 1\n                cpu: "0.5"')
@@ -112,7 +112,7 @@ def test_a_respelled_graph_with_edited_weights_is_aborted(server: ApiServer, tmp
 @pytest.fixture
 def canary(server: ApiServer, tmp_path: Path) -> Stage:
     """One of four groups runs the candidate, applied by the pipeline itself."""
-    stage = stage_example(server, tmp_path, "01-first-rollout", apply=True)
+    stage = stage_example(server, tmp_path, "14-in-place", apply=True)
     stage.settings["pipelines"][0]["cluster"]["namespace"] = stage.namespace
     stage.until("Stable")
     stage.change("0.10.1", "0.10.2")

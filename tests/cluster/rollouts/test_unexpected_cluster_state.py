@@ -40,7 +40,7 @@ def test_a_recreated_workload_is_detected_and_can_be_aborted(groups: Stage) -> N
 
 
 def test_the_observed_controller_version_overrides_the_settings(server: ApiServer, tmp_path: Path) -> None:
-    stage = stage_example(server, tmp_path, "01-first-rollout", kthena="v1.0")
+    stage = stage_example(server, tmp_path, "14-in-place", kthena="v1.0")
     stage.until("Stable")
     stage.change("0.10.1", "0.10.2")
     stage.until("WaitingForGate", merges=1)

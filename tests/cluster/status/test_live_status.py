@@ -33,7 +33,7 @@ class ObservedPipeline:
 
     def commit(self, old: str = "", new: str = "") -> None:
         """Commit and publish example 01 in the test's namespace, with `old` replaced by `new`."""
-        for file in sorted((ROOT / "examples/01-first-rollout/specs").iterdir()):
+        for file in sorted((ROOT / "examples/14-in-place/specs").iterdir()):
             text = file.read_text(encoding="utf-8").replace(
                 "namespace: serving", f"namespace: {self.namespace}"
             )
