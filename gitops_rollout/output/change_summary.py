@@ -60,6 +60,8 @@ class Wording(Enum):
     SPEC_BACK = ("its spec is back", "cancel the deletion, because the spec is back")
     END_PARKING = ("lift its parking", "end parking")
     FORMER_STABLES = ("remember what was stable", "record the earlier stable revisions")
+    RESTORING = ("step (restored)", "restore the replicas of stable")
+    NO_STEP = ("step None", "leave the current step")
     RESTORE = ("restore its record", "restore the rollout file")
     BOOKKEEPING = ("bring its record up to date", "update the rollout file")
 
@@ -84,4 +86,5 @@ def read_summary(stored: str) -> ChangeSummary:
 def _stored_pattern(wording: Wording) -> re.Pattern[str]:
     """Compile the stored template. The cause of a failure, or a restart, may follow it."""
     fields = {name: f"(?P<{name}>{pattern})" for name, pattern in _FIELD_PATTERNS.items()}
-    return re.compile(f"{wording.value[0].format(**fields)}(?=$|: |{RESTART_SUFFIX}$)")
+    template = re.sub(r"[()]", r"\\\g<0>", wording.value[0])
+    return re.compile(f"{template.format(**fields)}(?=$|: |{RESTART_SUFFIX}$)")

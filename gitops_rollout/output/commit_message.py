@@ -30,7 +30,7 @@ from gitops_rollout.api.text.markdown import break_autolinks, break_closing_keyw
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
-from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, Wording
+from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, Wording, read_summary
 from gitops_rollout.output.render.diff_text import component_display_name
 from gitops_rollout.rollout.state.inputs import Command, PublishedState
 from gitops_rollout.rollout.state.model import Health, State, encode_partition
@@ -156,7 +156,7 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
             None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload,
             _RECREATED,
         ),
-        (before.published.step != after.published.step, f"step {after.published.step}"),
+        (before.published.step != after.published.step, read_summary(f"step {after.published.step}")),
         (before.unparked != after.unparked, Wording.END_PARKING if after.unparked else "park it"),
         (before.stables != after.stables, Wording.FORMER_STABLES),
         (before.orphans != after.orphans, f"retire {', '.join(after.orphans or before.orphans)}"),

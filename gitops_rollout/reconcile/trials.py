@@ -13,6 +13,7 @@ from functools import cached_property
 
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.gates.text.rollback_notice import _describe_failure
 from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
@@ -308,8 +309,9 @@ def _judge_attempts(attempts: Iterable[AttemptRecord]) -> Iterator[tuple[Attempt
 def _judge_attempt(attempt: AttemptRecord) -> Outcome:
     state, after = attempt.last, attempt.after
     if (rejection := attempt.rejection) is not None:
-        cause = single_line(rejection.said or rejection.unhealthy or attempt.reason)
-        verb = "failed" if rejection.why == "failed" else "was aborted"
+        has_failed = rejection.why == "failed"
+        cause = single_line(_describe_failure(rejection) if has_failed else attempt.reason)
+        verb = "failed" if has_failed else "was aborted"
         return Outcome(Result.REJECTED, f"{verb} ({cause})" if cause else verb)
     rows = (
         (_is_complete(attempt), Result.PASSED, ""),

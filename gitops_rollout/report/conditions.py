@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding
+from gitops_rollout.rollout.state.model import Rejected, State
 from gitops_rollout.rollout.state.router_state import manages_routers
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import Route, route_of
@@ -34,6 +34,16 @@ AWAITED_FACTS = {
     FactType.VERDICT: "an external check",
 }
 """Completes "waiting for …" for each type of fact."""
+_AWAITED_SUBJECTS = {
+    FactType.ROUTABLE: "the pods of {} to become ready",
+    FactType.DRAINED: "the requests of {} to drain",
+    FactType.UPDATED: "all pods to run {}",
+    FactType.REGISTERED: "the workers of {} to register",
+    FactType.ACKNOWLEDGED: "routers to accept version {} of their policy",
+    FactType.GONE: "the pods of {} to terminate",
+    FactType.PASSED: "check {} to pass",
+    FactType.VERDICT: "the verdict of check {}",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,9 +74,22 @@ def describe_unproven(report: WorkloadReport) -> str:
     observed = {} if report.change_summary else report.seen.findings
     descriptions = ["the replica counts in the cluster"] if report.awaits_counts else []
     for fact in report.unproven:
-        evidence = f"{fact}: {finding}" if (finding := observed.get(fact)) else fact
-        descriptions.append(f"{describe_awaited(fact.type, report.state)} ({evidence})")
+        evidence = f" ({finding})" if str(finding := observed.get(fact, "")) else ""
+        descriptions.append(_describe_awaited_fact(fact, report.state) + evidence)
     return "; ".join(descriptions)
+
+
+def _describe_awaited_fact(fact: Fact, state: State | None) -> str:
+    """Like `describe_awaited`, but name the check, the revision or the router policy."""
+    if fact.subject and fact.type in _AWAITED_SUBJECTS:
+        return _AWAITED_SUBJECTS[fact.type].format(fact.subject)
+    return describe_awaited(fact.type, state)
+
+
+def _blames_check(rejected: Rejected, state: State) -> bool:
+    """Return whether a rejection is recorded under the name of one of the policy's checks."""
+    checks = (check for step in state.accepted.parsed_policy.steps for check in step.checks)
+    return any(f"{rejected.said}: ".startswith(f"{check.name}: ") for check in checks)
 
 
 def inspection_command(report: WorkloadReport) -> str:
@@ -135,5 +158,6 @@ def _fact_condition(report: WorkloadReport, state: State, fact_type: FactType, n
     missing = next((fact for fact in report.unproven if fact.type is fact_type), None)
     if missing is not None:
         finding = report.seen.findings.get(missing)
-        return Condition(name, "False", "NotProven", f"{missing}: {finding or 'not observed yet'}")
+        message = f"waiting for {_describe_awaited_fact(missing, state)}: {finding or 'not observed yet'}"
+        return Condition(name, "False", "NotProven", message)
     return Condition(name, "True", "Observed", "")

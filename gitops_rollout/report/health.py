@@ -15,9 +15,10 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
+from gitops_rollout.gates.text.rollback_notice import _describe_failure
 from gitops_rollout.gates.text.step_phrases import describe_pod_update
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
-from gitops_rollout.report.conditions import describe_awaited
+from gitops_rollout.report.conditions import _blames_check, describe_awaited
 from gitops_rollout.report.incidents import Downtime, ReturnCause, find_return_cause
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
@@ -157,7 +158,7 @@ def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
         outcome = (
             "rolling back" if any(row.role == "candidate" for row in evidence.revisions) else "rolled back"
         )
-        yield Diagnosis(Health.FAILED, f"{outcome}: {describe_rejection(state.rejected)}")
+        yield Diagnosis(Health.FAILED, f"{outcome}: {describe_rejection(state.rejected, state)}")
     if report.problems or evidence.reason == Reason.REFUSED:
         cause = "no RevisionRollout names it" if report._is_opt_out_held else "spec refused"
         yield Diagnosis(Health.FAILED, ": ".join([cause, *(problem.code for problem in report.problems[:1])]))
@@ -317,10 +318,9 @@ def _describe_shortfall(revisions: Sequence[RevisionRow]) -> str:
     return f"{short.ready_pods}/{short.pods} ready" if short is not None else ""
 
 
-def describe_rejection(rejected: Rejected) -> str:
-    if rejected.unhealthy:
-        return rejected.unhealthy.removeprefix("is unhealthy: ")
-    return f"failed check {rejected.said}" if rejected.said else "not serving at its progress deadline"
+def describe_rejection(rejected: Rejected, state: State | None = None) -> str:
+    cause = _describe_failure(rejected)
+    return f"failed check {cause}" if state is not None and _blames_check(rejected, state) else cause
 
 
 def format_span(span: timedelta) -> str:

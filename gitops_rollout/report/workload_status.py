@@ -14,9 +14,11 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.external_checks_section import report_command
+from gitops_rollout.gates.text.rollback_notice import _describe_failure
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.report.conditions import (
     Condition,
+    _blames_check,
     describe_unproven,
     detailed_conditions,
     inspection_command,
@@ -341,10 +343,11 @@ def _candidate_size_suffix(report: WorkloadReport, state: State) -> str:
 
 
 def _why_failed(state: State) -> str:
-    if state.rejected is not None and state.rejected.unhealthy:
-        return state.rejected.unhealthy
-    failed_check = state.rejected.said if state.rejected is not None else ""
-    return f"failed its check {failed_check}" if failed_check else "was not serving at its progress deadline"
+    rejected = state.rejected
+    if rejected is None:
+        return ""
+    verb = "failed its check" if _blames_check(rejected, state) else "failed:"
+    return rejected.unhealthy or f"{verb} {_describe_failure(rejected)}"
 
 
 def describe_candidate_extent(key: WorkloadKey, state: State) -> str:

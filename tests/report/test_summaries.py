@@ -15,6 +15,7 @@ from gitops_rollout.report.summaries import plain_summary
         ("follow its policy, and restart its pods", "update the policy, and restart its pods"),
         (r"back on r0123456789: ttft \1 try again", r"return to stable r0123456789: ttft \1 try again"),
         ("try again with more memory", "try again with more memory"),
+        ("step (restored)", "restore the replicas of stable"),
         ("hold replicas", "hold replicas"),
     ],
 )

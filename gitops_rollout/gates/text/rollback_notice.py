@@ -11,10 +11,9 @@ from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.rollout.state.gate import targets_former_stable
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.model import RESTORING_STEP, Rejected, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 
-_TOO_LATE = "not serving at its progress deadline"
 _MAX_CAUSE = 700
 """Room for a pod's name and the kubelet's message, which ends in the cause."""
 _CONTACT = re.compile(r" [<(].*")
@@ -47,9 +46,8 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
     # A former stable revision returns: by a `rollback` command (`held`), or by a revert in the source.
     if not is_abandoning_candidate(state):
         return f"to {version}, requested{by}{reason}" if state.held else f"the source returns to {version}"
-    # `unhealthy` describes how the pods failed; otherwise `said` has the failed check and its measurements.
     if rejected is not None and rejected.why == "failed":
-        return f"{version} failed: {quote(rejected.unhealthy or rejected.said or _TOO_LATE, _MAX_CAUSE)}"
+        return f"{version} failed: {quote(_describe_failure(rejected), _MAX_CAUSE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
     if state.is_postponed:
@@ -60,12 +58,21 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
 def describe_setback(attempt: AttemptRecord) -> str:
     """Describe the failure or abort that ended an attempt, as a predicate: `failed at step 1: …`."""
     rejected, step = attempt.rejection, attempt.last.published.step
-    where = f" at step {quote(step)}" if step else ""
+    where = f" at step {quote(step)}" if step and step != RESTORING_STEP else ""
     if rejected is not None and rejected.why == "failed":
-        cause = rejected.unhealthy.removeprefix("is unhealthy: ") or rejected.said or _TOO_LATE
-        return f"failed{where}: {quote(cause, _MAX_CAUSE)}"
+        return f"failed{where}: {quote(_describe_failure(rejected), _MAX_CAUSE)}"
     by = _by_user(attempt.ordered_by)
     return f"was aborted{where}{by}" + (f": {quote(attempt.reason)}" if attempt.reason else "")
+
+
+def _describe_failure(rejected: Rejected) -> str:
+    """Return why a revision failed, as a clause that can follow a colon.
+
+    `unhealthy` is stored without its subject. `said` is a check with its evidence, or a whole clause.
+    """
+    if rejected.unhealthy:
+        return f"it {rejected.unhealthy}".removeprefix("it is unhealthy: ")
+    return rejected.said or "it was not serving at its progress deadline"
 
 
 def _by_user(user: str) -> str:

@@ -53,4 +53,4 @@ def test_status_waits_for_the_sync_right_after_a_commit(canary: Stage) -> None:
     canary.until("Stable")
     canary.change("0.10.1", "0.10.2")
     (chat,) = canary.once().workloads
-    assert "waits for the cluster to sync (Live); " in status_of(chat).message
+    assert "waits for the cluster to sync; " in status_of(chat).message

@@ -237,7 +237,8 @@ def test_a_condition_says_whether_routers_have_acknowledged() -> None:
     conditions = {
         condition.type: (condition.status, condition.message) for condition in detailed_conditions(report)
     }
-    assert conditions["PolicyAcknowledged"] == ("False", "Acknowledged 2: not observed yet")
+    awaited = "waiting for routers to accept version 2 of their policy: not observed yet"
+    assert conditions["PolicyAcknowledged"] == ("False", awaited)
     assert status_of(report).reason == "WaitingForProof"
 
 

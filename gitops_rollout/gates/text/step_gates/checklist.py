@@ -24,6 +24,18 @@ _FACT_TEXT = {
     FactType.ACKNOWLEDGED: "every router has accepted version {} of its policy",
     FactType.KEPT: "the live object has kept `spec.rollout`",
 }
+"""The facts that a step's checklist lists."""
+_ANY_FACT_TEXT = {
+    **_FACT_TEXT,
+    FactType.UNCONTESTED: "no other route serves the same requests",
+    FactType.DRAINED: "the pods of {} that stop have no request in flight",
+    FactType.UPDATED: "all replicas run {} and are available",
+    FactType.REGISTERED: "every worker of {} is known to its routers",
+    FactType.GONE: "no pod of {} is left",
+    FactType.OWNED: "an autoscaler owns the replica counts",
+    FactType.PASSED: "check {} has passed",
+    FactType.VERDICT: "check {} has passed",
+}
 
 
 def draft_checklist(context: GateContext, gate: Gate) -> list[str]:
@@ -57,9 +69,7 @@ def describe_waived_facts(context: GateContext, gate: Gate) -> list[str]:
     """Describe the facts that are false although the gate is open. An unknown fact is never waived."""
     accepted = describe_acceptance(context.state)
     return [
-        _FACT_TEXT[fact.type].format(fact.subject, accepted=accepted)
-        if fact.type in _FACT_TEXT
-        else str(fact)
+        _ANY_FACT_TEXT[fact.type].format(fact.subject, accepted=accepted)
         for fact in required_facts(context.state, gate)
         if context.observation.answer_to(fact) is Answer.NO
     ]

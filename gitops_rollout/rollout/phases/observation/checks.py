@@ -122,7 +122,7 @@ def reject_for_check(builder: PlanBuilder, failure: str) -> PlanBuilder:
     state = builder.state
     revision = builder.history[state.offered or ""]
     rejected = Rejected(revision.id, revision.digest, state.attempt, state.published.step, "failed", failure)
-    message = f"{revision.id} failed a check: back to {state.stable}; {failure}"
+    message = f"{revision.id} failed, and is rolled back to {state.stable}: {failure}"
     return end_attempt(builder.with_state(rejected=rejected)).note("CHECK_FAILED", message)
 
 

@@ -160,4 +160,5 @@ def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
 def _describe_obstacles(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> str:
     observation = inputs.observation
     missing = observation.missing(required_facts(builder.state, gate))
-    return "; ".join(str(observation.findings.get(fact, f"{fact} is not observed")) for fact in missing)
+    obstacles = (observation.findings.get(fact, "the cluster's state is not observed") for fact in missing)
+    return "; ".join(dict.fromkeys(map(str, obstacles)))
