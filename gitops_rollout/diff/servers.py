@@ -21,6 +21,7 @@ from gitops_rollout.kinds.accelerators import CLAIM_FIELDS, count_claimed_device
 from gitops_rollout.kinds.chart_labels import version_labels
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.deployment import manifest
+from gitops_rollout.kinds.own_counts import _separate_scaling
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.kinds.values import count_pod_gpus, read_count
@@ -202,6 +203,7 @@ def _predict_update(kind: Kind, old: Spec, new: Spec, placed: _Placed, configs: 
         warnings.append(Problem(code="IMMUTABLE", message=message))
     if causes and not impact.restarts:
         impact = replace(impact, verdict=Verdict.RESTART, components=kind.footprint(new, Verdict.RESTART))
+    impact = _separate_scaling(kind, old, new, impact)
     return replace(impact, changes=(*impact.changes, *causes), warnings=tuple(warnings))
 
 

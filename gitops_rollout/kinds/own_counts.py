@@ -5,10 +5,11 @@ scaling. They are never rendered. `rollout.phases.source_spec.resizing` computes
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import with_own_observed_counts
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.kinds.values import without
@@ -64,6 +65,27 @@ def with_own_counts(controls: Object, by_revision: Mapping[str, OwnCounts]) -> O
 def list_counts(kind: Kind, controls: Object) -> dict[str, int]:
     """Return the written counts of the workload or its components, and those of the roles in a group."""
     return {**kind.written_counts(controls), **kind.git_owned_counts(controls)}
+
+
+def _separate_scaling(kind: Kind, old: Spec, new: Spec, impact: Impact) -> Impact:
+    """Count only the pods that get a successor as restarted, if one update changes pods and counts."""
+    if list_counts(kind, old.controls) == list_counts(kind, new.controls):
+        return impact
+    before, after = ({part.name: part for part in kind.footprint(spec, Verdict.NEW)} for spec in (old, new))
+    restarted = {part.name for part in impact.components if part.verdict is Verdict.RESTART and part.pods}
+    components = []
+    for part in impact.components:
+        was, now = before.get(part.name), after.get(part.name)
+        if part.name not in restarted or was is None or now is None or was.pods == now.pods:
+            components.append(part)
+        elif part.verdict is Verdict.RESTART:
+            added = now.pods - was.pods
+            larger = now if added > 0 else was
+            kept = max(0, part.pods - max(0, added))
+            components += [replace(part, pods=kept, gpus=part.gpus * kept // part.pods)] if kept else []
+            gpus = larger.gpus * added // larger.pods
+            components.append(ComponentImpact(part.name, Verdict.SCALE_ONLY, added, gpus))
+    return replace(impact, components=tuple(components))
 
 
 def with_listed_counts(kind: Kind, controls: Object, counts: Thresholds) -> Object:

@@ -255,3 +255,16 @@ def test_gate_counts_removed_pods_by_their_own_gpus(world):
     start(world, IN_PLACE)
     change(world, 2, 1, gpus=4)
     assert "-3 pods, -3 GPUs" in gitrepo.git(world.output, "log", "-1", world.gate())
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        (1, 4, "restarts 1 pod with 1 GPU and adds 3 pods with 3 GPUs"),
+        (4, 1, "restarts 1 pod with 4 GPUs and removes 3 pods with 3 GPUs"),
+    ],
+)
+def test_an_in_place_gate_counts_restarted_and_scaled_pods_apart(world, before, after, expected):
+    start(world, IN_PLACE, chat(1, before, gpus=after))
+    change(world, 2, after, gpus=before)
+    assert expected in " ".join(gitrepo.git(world.output, "log", "-1", world.gate()).split())

@@ -218,7 +218,7 @@ def _abandoned_line(rollout: AbandonedRollout) -> str:
 
 def _workload_row(workload: WorkloadComparison) -> str:
     verdict = workload.impact.verdict
-    pods, gpus = sum_pods_and_gpus(workload.impact.components)
+    pods, gpus = sum_pods_and_gpus(restarting_components(workload.impact) or workload.impact.components)
     sign = "+" if verdict in (Verdict.SCALE_ONLY, Verdict.NEW) and pods > 0 else ""
     count = f"{sign}{format_pods_and_gpus(pods, gpus)}" if pods and verdict is not Verdict.NO_CHANGE else ""
     if count and workload.impact.surge is not None:

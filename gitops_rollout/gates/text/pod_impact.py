@@ -1,6 +1,6 @@
 """The "Pods" line of a gate's summary: the pods and GPUs that its merge restarts, adds or stops."""
 
-from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.policy.policy import STEP_ALL, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.gates.text.context import GateContext
@@ -47,7 +47,18 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
     ]
     total = format_pods_and_gpus(*sum_pods_and_gpus(restarting))
     this_step = describe_step_restarts(context, gate) or total
-    return f"restarts {this_step}{outcome}" + ("" if this_step == total else f" (whole rollout: {total})")
+    whole = "" if this_step == total else f" (whole rollout: {total})"
+    return f"restarts {this_step}{_describe_scaling(context.impact)}{outcome}{whole}"
+
+
+def _describe_scaling(impact: Impact) -> str:
+    """Return a suffix with the pods that a new replica count adds or removes along with the restart."""
+    scaled = [part for part in impact.components if part.verdict is Verdict.SCALE_ONLY]
+    suffix = ""
+    for verb, sign in (("adds", 1), ("removes", -1)):
+        pods, gpus = sum_pods_and_gpus([part for part in scaled if part.pods * sign > 0])
+        suffix += f" and {verb} {format_pods_and_gpus(abs(pods), abs(gpus))}" if pods else ""
+    return suffix
 
 
 def _describe_outcome(context: GateContext, gate: Gate) -> str:

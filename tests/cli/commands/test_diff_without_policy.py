@@ -122,6 +122,15 @@ def test_plain_manifests(edit, after, expected, code):
 
 
 @pytest.mark.parametrize(
+    ("replicas", "expected"),
+    [(1, [("RESTART", 1, 2), ("SCALE_ONLY", -3, -6)]), (6, [("RESTART", 4, 8), ("SCALE_ONLY", 2, 4)])],
+)
+def test_a_new_image_and_count_lists_restarted_and_scaled_pods_apart(edit, replicas, expected):
+    (workload,) = edit({"chat.yaml": server()}, {"chat.yaml": server("v2", replicas)}).json["workloads"]
+    assert [(part["verdict"], part["pods"], part["gpus"]) for part in workload["components"]] == expected
+
+
+@pytest.mark.parametrize(
     ("spec", "sentence"),
     [
         ("", "Rolling update: up to 1 extra pod with 2 GPUs, and up to 1 of 4 unavailable."),
