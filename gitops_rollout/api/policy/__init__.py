@@ -7,5 +7,5 @@ the pydantic models in `schema`, `calendar_schema`, `checks_schema` and `gateway
 `parsing`, and combined with the other applicable documents by `merge`. A field is declared on `Policy`, with
 the tools of `fields`. `chart_release_schema` is the model of a ChartRelease, and `probe_requests` parses
 ProbeRequests. `crds` generates the CRDs from the models, and `weakening` reports where a new policy protects
-less than the old one. No I/O.
+less than the old one. `skipped_steps` reports the same for a rollout that skips steps. No I/O.
 """

@@ -1,7 +1,7 @@
 """Print one workload in detail: health, steps, change, revisions, checks, and the commands that apply."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 
 from gitops_rollout.api.hold import HoldKind
@@ -21,6 +21,7 @@ from gitops_rollout.cli.printing.layout import (
 )
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
 from gitops_rollout.gates.text.external_checks_section import report_command
+from gitops_rollout.gates.text.pod_impact import _describe_scaling
 from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import change_lines
@@ -86,8 +87,10 @@ class Details:
         self._show_progress(explain=long)
         if long and self.report.change_summary and self.formatter.tense is not Tense.IS:
             show_field("Commit", self.report.shown_change)
-        if long and self.report.impact is not None:
-            show_impact(self.report.impact, plain)
+        if long and (impact := self.report.impact) is not None:
+            # The workload's notes follow on standard error.
+            warnings = tuple(warning for warning in impact.warnings if warning not in self.report.notes)
+            show_impact(replace(impact, warnings=warnings), plain)
         else:
             self.show_changed_values()
         self.show_revisions()
@@ -295,7 +298,8 @@ def describe_cost(report: WorkloadReport) -> str:
     verb = "replaces" if all(part.verdict is Verdict.RESTART for part in affected) else "changes"
     if report.state is not None and report.gate is not None and begins_downtime(report.state, report.gate):
         verb = f"stops stable first, with downtime while the model loads, and {verb}"
-    return f"{verb} {format_pods_and_gpus(pods, gpus)}" if pods else ""
+    scaling = _describe_scaling(report.impact) if report.impact and not report.impact.surge else ""
+    return f"{verb} {format_pods_and_gpus(pods, gpus)}{scaling}" if pods else ""
 
 
 def _revision_cells(row: RevisionRow) -> dict[str, str]:

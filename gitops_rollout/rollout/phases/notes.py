@@ -7,6 +7,7 @@ decision.
 from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.skipped_steps import describe_losses
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
 from gitops_rollout.kinds.protocol import Kind
@@ -56,7 +57,9 @@ def add_notes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = builder.note("TRAFFIC_REFUSED", why)
     builder = replica_ownership.note_new_owner(kind, builder)
     if state.offered is not None and (why := why_steps_collapse(kind, state)):
-        builder = builder.note("STEPS_NOT_KEPT", STEPS_COLLAPSE_MESSAGE.format(why))
+        *skipped, last = state.accepted.parsed_policy.steps
+        message = STEPS_COLLAPSE_MESSAGE.format(why) + describe_losses(skipped, last)
+        builder = builder.note("STEPS_NOT_KEPT", message)
     if state.offered is not None and any(unsupported_affinity_fields(inputs.desired.policy, kind)):
         builder = builder.note("AFFINITY_NOT_KEPT", NO_AFFINITY_MESSAGE)
     builder = strategy_of(kind).explain(inputs, builder)

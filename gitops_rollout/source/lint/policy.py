@@ -11,6 +11,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.merge import MergedPolicy, PolicyDocument
 from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
+from gitops_rollout.api.policy.skipped_steps import describe_losses
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
@@ -22,7 +23,7 @@ from gitops_rollout.rollout.phases.notes import (
 from gitops_rollout.rollout.phases.source_spec import image_updates
 from gitops_rollout.source.lint.capacity import capacity_warnings
 from gitops_rollout.source.lint.checks import LintContext, check_warnings, document_warnings
-from gitops_rollout.source.lint.steps import StepForecast, describe_losses, step_warnings, why_one_step
+from gitops_rollout.source.lint.steps import StepForecast, step_warnings, why_one_step
 from gitops_rollout.source.lint.timeouts import warn_of_dropped_timeouts
 
 

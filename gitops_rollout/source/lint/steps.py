@@ -7,14 +7,14 @@ pause in the source is a deliberate hold, and is ignored.
 Both replica counts and partitions are kept by component, or under `WHOLE` for the whole workload.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Traffic
-from gitops_rollout.api.policy.policy import GateMode, Policy, ReplicasFrom, Step
-from gitops_rollout.api.policy.soak import format_soak
+from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
+from gitops_rollout.api.policy.skipped_steps import describe_losses
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
@@ -215,24 +215,6 @@ def _service_warnings(forecast: StepForecast) -> Iterator[Problem]:
                 f"Give the step more replicas, or scale {route.component} up"
             )
             yield _warn(f"steps[{index}]", message)
-
-
-def describe_losses(skipped: Sequence[Step], taken: Step) -> str:
-    """Describe the checks, soaks and automatic gates that are lost when `skipped` give way to `taken`."""
-    lost = []
-    for step in skipped:
-        # An external check applies from its step to the end of the rollout, so it is never lost.
-        checks = [check.name for check in step.checks if not check.external and check not in taken.checks]
-        lost += [f"check {name} of step {step.name}" for name in checks]
-        if step.soak > taken.soak or step.shortest_soak > taken.shortest_soak:
-            lost.append(f"the {format_soak(step.written_soak)} soak of step {step.name}")
-    steps = (*skipped, taken)
-    strictest = max(step.gate.strictness for step in steps)
-    for step in steps:
-        if step.gate.strictness < strictest:
-            mode = "the automatic gate" if step.gate is GateMode.AUTOMATIC else f"gate: {step.gate}"
-            lost.append(f"{mode} of step {step.name}")
-    return f". Without effect: {', '.join(lost)}" if lost else ""
 
 
 def _skipped_step_warnings(forecast: StepForecast, index: int) -> Iterator[Problem]:
