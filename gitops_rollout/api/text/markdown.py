@@ -24,7 +24,8 @@ _CODE_INDENT = "    "
 
 def code_span(line: str, max_length: int = 200) -> str:
     """Format untrusted text as a one-line code span, in which markup, mentions and links have no effect."""
-    plain = break_closing_keywords(replace_controls(re.sub(r"\s", " ", line)[:max_length])) or " "
+    shown = line if len(line) <= max_length else f"{line[: max_length - 1]}…"
+    plain = break_closing_keywords(replace_controls(re.sub(r"\s", " ", shown))) or " "
     ticks = "`" * (1 + max((len(run) for run in re.findall("`+", plain)), default=0))
     padding = " " if plain.startswith("`") or plain.endswith("`") else ""
     return f"{ticks}{padding}{plain}{padding}{ticks}"

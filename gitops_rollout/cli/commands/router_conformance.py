@@ -183,7 +183,7 @@ def _print_outcomes(outcomes: Sequence["CheckOutcome"]) -> None:
         return
     table = Table(box=None, pad_edge=False)
     for name in ("RESULT", "CHECK", "CLAUSE"):
-        table.add_column(name, no_wrap=name != "CLAUSE")
+        table.add_column(name, no_wrap=name == "RESULT", overflow="fold")
     for outcome in outcomes:
         result = outcome.result.value
         why = f"\n{escape(outcome.why)}" if outcome.why else ""

@@ -66,6 +66,7 @@ from gitops_rollout.timeline.rows import (
 )
 from gitops_rollout.timeline.svg import render_timeline_svg
 
+_MIN_TABLE_WIDTH = 80
 _ACTOR_COLOURS = {
     "people": "yellow",
     "source": "cyan",
@@ -227,7 +228,7 @@ def _print_text(run: SimulationResult, faults: Faults, seed: int) -> None:
     if faults:
         console.out.print(f"faults: {', '.join(faults.names)}; seed {seed}", style="dim")
     rows = run.timeline.rows
-    if console.out.is_terminal:
+    if console.out.is_terminal and console.out.width >= _MIN_TABLE_WIDTH:
         console.out.print(_timeline_table(rows))
     else:
         for row in rows:
@@ -238,7 +239,7 @@ def _print_text(run: SimulationResult, faults: Faults, seed: int) -> None:
 def _timeline_table(rows: tuple[TimelineRow, ...]) -> Table:
     table = Table(box=None, pad_edge=False)
     for name in ("TICK", "TIME", "ACTOR", "EVENT", "REPLICAS", "TRAFFIC"):
-        table.add_column(name, no_wrap=name != "EVENT")
+        table.add_column(name, no_wrap=name in ("TICK", "TIME", "ACTOR"), overflow="fold")
     for row in rows:
         colour = _ACTOR_COLOURS.get(row.actor, "default")
         step, time, actor, *texts = _cells(row)

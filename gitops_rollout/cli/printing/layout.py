@@ -72,6 +72,11 @@ def show_line(text: str, style: str = "") -> None:
     out.print(Text(plain(text), style))
 
 
+def _show_wrapped(text: str, style: str = "", indent: str = "") -> None:
+    for line in wrap(text, width() - len(indent)):
+        show_line(indent + line, style)
+
+
 def show_field(label: str, text: str, style: str = "", *, indent: int = _LABEL_WIDTH) -> None:
     """Print `Label:   text`, wrapped below itself. Without a label, continue the field above."""
     line = plain(text)

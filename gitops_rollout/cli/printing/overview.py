@@ -9,7 +9,15 @@ from rich.text import Text
 
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing.console import out
-from gitops_rollout.cli.printing.layout import HEALTH_MARKS, cut, cut_middle, plain, width, wrap
+from gitops_rollout.cli.printing.layout import (
+    HEALTH_MARKS,
+    _show_wrapped,
+    cut,
+    cut_middle,
+    plain,
+    width,
+    wrap,
+)
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.workload_view import WorkloadView, split_image
@@ -125,15 +133,16 @@ def _show_line(line: Line, indent: str, cells: str) -> None:
     mark, colour = HEALTH_MARKS[line.view.health]
     room = width() - len(indent) - 2 - len(cells) - len(_GAP)
     first, *rest = wrap(line.text, room)
-    text, extras = cut(first, room), ""
+    if cell_len(first) > room:
+        first, rest = "", [first, *rest]
+    extras = ""
     for extra in map(plain, filter(None, () if rest else line.extras)):
-        if cell_len(f"{text}{extras}; {extra}") <= room:
+        if cell_len(f"{first}{extras}; {extra}") <= room:
             extras += f"; {extra}"
-    out.print(Text.assemble(indent, (plain(mark), colour), f" {cells}{_GAP}", (text, colour), extras))
-    for part in wrap(" ".join(rest), width() - len(indent) - 4) if rest else ():
-        out.print(Text(f"{indent}    {part}", colour))
-    if line.below:
-        out.print(Text(cut(f"{indent}    {line.below}", width()), "dim"))
+    out.print(Text.assemble(indent, (plain(mark), colour), f" {cells}{_GAP}", (first, colour), extras))
+    for text, style in ((" ".join(rest), colour), (line.below, "dim")):
+        if text:
+            _show_wrapped(text, style, f"{indent}    ")
 
 
 def show_totals(lines: Sequence[Line]) -> None:

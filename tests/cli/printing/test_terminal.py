@@ -74,6 +74,14 @@ def test_a_narrow_overview_keeps_each_whole_cause(asked: Team) -> None:
     assert "RANGE" in shown.partition("STATUS")[2].partition("●")[0]
 
 
+@pytest.mark.parametrize("columns", [24, 40])
+def test_a_narrow_overview_cuts_no_word_of_a_cause_or_a_hint(asked: Team, columns: int) -> None:
+    shown = " ".join(ESCAPES.sub("", run_on_terminal(columns, "status", *asked.where)).split())
+    assert "spec refused: RANGE" in shown
+    assert "needs approval: gate 1" in shown
+    assert "Pod health is unknown: no cluster is configured." in shown
+
+
 def test_terminal_gets_colours_and_a_progress_message(asked: Team, monkeypatch) -> None:
     shown = run_on_terminal(80, "status", *asked.where)
     assert "\x1b[31mspec refused: RANGE\x1b[0m" in shown
