@@ -102,7 +102,7 @@ def _traffic_remark(workload: WorkloadReport, state: State) -> str:
         return ""
     if state.accepted.parsed_policy.proof is Proof.CLUSTER:
         return ". Traffic follows when the pods are ready"
-    deadline = f"at {format_timestamp(workload.look_again)}, or earlier " if workload.look_again else ""
+    deadline = f"at {format_timestamp(workload.passes_at)}, or earlier " if workload.passes_at else ""
     return f". Traffic has not moved yet: it moves {deadline}when you merge its gate"
 
 

@@ -116,7 +116,7 @@ DISPLAYS: Mapping[str, Display] = {
     ),
     Reason.SOAKING: Display(
         "{offered} is soaking at step {step}",
-        wait=Wait("the soak of step {step}, which ends at {until}", SERVICE),
+        wait=Wait("the soak of step {step} (until {until})", SERVICE),
         traits=Trait.SHOWS_SIZE | Trait.SILENT,
     ),
     Reason.WAITING_FOR_PROOF: Display(

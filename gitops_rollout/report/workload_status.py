@@ -489,7 +489,7 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
         how = "meet the rule in the warning, or exempt the output branch from it"
         return Wait("the forge to allow the merge", "an administrator of the repository", how)
     approve = f"gitops-rollout gate approve {workload_ref(report.key)}{options}"
-    until = report.look_again if _gate_passes_at_deadline(report) else None
+    until = report.passes_at if _gate_passes_at_deadline(report) else None
     deadline_hint = f" (it continues automatically at {format_timestamp(until)})" if until is not None else ""
     merge = f"merge {report.pull_request_url or report.gate_branch}"
     return Wait(f"{what}{deadline_hint}", _REVIEWER, merge, approve)

@@ -138,6 +138,8 @@ class Progress:
     """The details that were observed in the cluster, for the commit that this plan starts from."""
     spelling: Respelling | None = None
     """Set if the source reformats a recorded revision in a way that would have restarted pods."""
+    passes_at: datetime | None = None
+    """When a deadline passes the gate without a merge. `look_again` may be earlier."""
     cleanup_held: bool = False
     """Whether the gate needs a merge although a deadline would otherwise pass it."""
     targets: tuple[Target, ...] = ()
@@ -378,6 +380,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         problems=builder.problems,
         deletes_folder=(removing and inputs.desired.presence is Presence.ABSENT) or is_released,
         look_again=inputs.now if inputs.desired.is_released else gate_timing.replan_at,
+        passes_at=gate_timing.passes_at,
         closed=gate_timing.blocked_by,
         hold=gate_timing.hold,
         deferred_hold=gate_timing.deferred_hold,

@@ -64,6 +64,8 @@ class GateTiming:
     """The cause of `blocked_by`."""
     deferred_hold: Hold | None = None
     """The hold that applies once the round is finished."""
+    passes_at: datetime | None = None
+    """When a deadline passes the gate without a merge."""
 
     @property
     def may_open(self) -> bool:
@@ -107,26 +109,31 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     opens_at = max(filter(None, (soak_end, block_end, delayed_until)), default=None)
 
     delete_at = _auto_delete_time(builder)
-    replan_times = [
-        draining.wait_deadline(builder),
-        immediate_rollback_deadline(inputs, builder, gate),
-        max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None,
+    cleanup_at = max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None
+    passes_at = _earliest(
+        draining.wait_deadline(builder), immediate_rollback_deadline(inputs, builder, gate), cleanup_at
+    )
+    replan_at = _earliest(
+        passes_at,
         next_block_at,
         _waking_deadline(inputs.kind, builder.state, gate),
         hold.until if hold and hold.kind is HoldKind.CAPACITY else None,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
-    ]
-    # Keep polling: no input of this workload need change when an earlier environment finishes, or with a fix.
-    if any(hold and hold.kind in _POLLED_HOLDS for hold in holds):
-        replan_times.append(inputs.now)
-    replan_at = min((time for time in replan_times if time is not None), default=None)
+        # Keep polling: an earlier environment can finish, or a fix arrive, without a change of the inputs.
+        inputs.now if any(hold and hold.kind in _POLLED_HOLDS for hold in holds) else None,
+    )
 
     waits_since = None if hold else soak_end
     if calendar_block is not None:
         waits_since = calendar_block.since
     still_ahead = opens_at is not None and opens_at > inputs.now
     opens_at = opens_at if still_ahead else None
-    return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, None if hold else deferred)
+    deferred = None if hold else deferred
+    return GateTiming(opens_at, str(hold or ""), replan_at, waits_since, hold, deferred, passes_at)
+
+
+def _earliest(*times: datetime | None) -> datetime | None:
+    return min(filter(None, times), default=None)
 
 
 def _merges_itself(kind: Kind, state: State, gate: Gate) -> bool:

@@ -42,7 +42,9 @@ def planned_graph(image, replicas, *, has_adapter=False, has_planner=True, argum
     return graph
 
 
-def planned_source(replicas=4, policy=PARALLEL + CLUSTER, *, planners=(BEFORE, AFTER), gpus=(1, 1), **options):
+def planned_source(
+    replicas=4, policy=PARALLEL + CLUSTER, *, planners=(BEFORE, AFTER), gpus=(1, 1), **options
+):
     graphs = {
         state: planned_graph(image, replicas, has_planner=state in planners, gpus=size, **options)
         for state, image, size in zip((BEFORE, AFTER), "ab", gpus, strict=True)
