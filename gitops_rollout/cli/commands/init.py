@@ -360,8 +360,10 @@ def _add_missing(
         proposal, deployment, generated = Proposer(config, checkout, target, earlier).run(request, opened)
     installed = deployment.files if deployment else {}
     revised = {file: installed[file] for file in installed.keys() - earlier.list_edited()}
-    has_new_files = proposal._edits or any(
-        commit or not (checkout.root / path).exists() for path in proposal.files
+    has_new_files = (
+        proposal._edits
+        or any(commit or not (checkout.root / path).exists() for path in proposal.files)
+        or not all(file.exists() for file in revised)
     )
     if not (dry_run or has_new_files or generated != settings or earlier.with_files(revised) != earlier):
         if form is OutputFormat.TEXT:

@@ -100,6 +100,7 @@ class NextSteps:
         if not self.is_committed:
             if not (new := [*self.proposal.files, *self.proposal._edits, *installed]):
                 return
+            new = [*checkout.paths_of([self.config]), *new]
             new += [SCHEMA_FOLDER] if self.list_schemas_to_commit() else []
             start = Path.cwd() if _is_inside(checkout) else checkout.root
             names = [os.path.relpath(checkout.root / name, start) for name in new]
