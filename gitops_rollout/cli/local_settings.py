@@ -5,7 +5,7 @@ those files. Unlike the others, they also work without it, with the default of e
 belong to no pipeline, and always apply.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from shutil import which
@@ -32,25 +32,40 @@ def select_local_settings(
 
     The file at the root of `checkout` is used if the current folder has none.
     """
+    settings, (pipeline,) = _select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
+    return settings, pipeline
+
+
+def _select_pipelines(
+    config: Path | None,
+    name: str | None,
+    reads_arguments: Callable[[Pipeline], bool],
+    checkout: Path | None,
+    is_contained: Callable[[Pipeline], bool],
+) -> tuple[Settings, Sequence[Pipeline]]:
+    """Like `select_local_settings`, but among several pipelines return those that the arguments contain."""
     is_named = config is not None or name is not None
+    is_trusted = config is not None
     if config is None and checkout is not None and not default_settings_file().is_file():
         config = checkout / default_settings_file()
     file = config or default_settings_file()
     if not is_named and not file.is_file():
-        return Settings(()), NO_PIPELINE
+        return Settings(()), [NO_PIPELINE]
     try:
         settings = load_settings(config)
-        pipeline = select_pipeline(settings, name)
+        has_choice = name is None and len(settings.pipelines) > 1
+        contained = [*filter(is_contained, settings.pipelines)] if has_choice else []
+        pipelines = contained or [select_pipeline(settings, name)]
     except BadSettings as error:
         if is_named:
             raise
         reason = str(error).partition("\n")[0]
     else:
-        if is_named or reads_arguments(pipeline):
-            return _with_local_programs(settings, None if is_named else file.parent), pipeline
-        reason = f"its pipeline reads only {', '.join(pipeline.source.paths)}. To use it, add --config"
+        if is_named or contained or reads_arguments(pipelines[0]):
+            return _with_local_programs(settings, None if is_trusted else file.parent), pipelines
+        reason = f"its pipeline reads only {', '.join(pipelines[0].source.paths)}. To use it, add --config"
     console.show_warning(f"{file} is not used, so the defaults apply: {reason}")
-    return Settings((), limits=load_limits(config)), NO_PIPELINE
+    return Settings((), limits=load_limits(config)), [NO_PIPELINE]
 
 
 def _with_local_programs(settings: Settings, untrusted: Path | None) -> Settings:

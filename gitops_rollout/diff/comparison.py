@@ -1,6 +1,6 @@
 """Compare two locations as a whole: the result of the `diff` command, in any output format."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.problems import Problem
@@ -49,6 +49,30 @@ class Comparison:
             )
             or bool(self.not_compared)
         )
+
+
+def _join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
+    """Join the comparisons of several pipelines, by name. The sources are those of the first."""
+    first, *others = results.values()
+    if not others:
+        return first
+    workloads: list[WorkloadComparison] = []
+    objects: list[ObjectChange] = []
+    for name, result in results.items():
+        # Each pipeline finds the same servers without a policy, and several may have the same object.
+        labelled = (each if each.site else replace(each, pipeline=name) for each in result.workloads)
+        workloads += [each for each in labelled if not each.site or each not in workloads]
+        objects += [each for each in result.objects if each not in objects]
+    every = results.values()
+    return replace(
+        first,
+        workloads=workloads,
+        objects=objects,
+        errors=tuple(dict.fromkeys(problem for result in every for problem in result.errors)),
+        warnings=[*dict.fromkeys(problem for result in every for problem in result.warnings)],
+        not_compared=[*dict.fromkeys(problem for result in every for problem in result.not_compared)],
+        unchanged_builds=sum(result.unchanged_builds for result in every),
+    )
 
 
 def compare_locations(reader: SideReader, old: Location, new: Location, *, build_all: bool) -> Comparison:

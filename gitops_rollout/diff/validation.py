@@ -63,6 +63,14 @@ class _TreeOfArguments(DiskTree):
         return iter([entry]) if entry else super().walk(commit, path)
 
 
+def _join_validations(results: Sequence[Validation]) -> Validation:
+    return Validation(
+        tuple(key for result in results for key in result.workloads),
+        tuple(dict.fromkeys(problem for result in results for problem in result.problems)),
+        tuple(dict.fromkeys(warning for result in results for warning in result.warnings)),
+    )
+
+
 def validate_locations(
     reader: SideReader, locations: Sequence[Location], environment_of: Callable[[str], str]
 ) -> Validation:

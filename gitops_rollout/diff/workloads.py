@@ -292,6 +292,8 @@ class WorkloadComparison:
     new: Spec | None
     site: str = ""
     """The sync object or folder that deploys it, if no policy governs it."""
+    pipeline: str = ""
+    """Set if several pipelines were compared."""
 
     @property
     def has_nothing_to_report(self) -> bool:

@@ -19,13 +19,14 @@ from rich.markup import escape
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.text.controls import printable_json, single_line
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.local_settings import select_local_settings
+from gitops_rollout.cli.local_settings import _select_pipelines
 from gitops_rollout.cli.options import (
     PIPELINE_PANEL,
     Config,
@@ -51,13 +52,14 @@ from gitops_rollout.cli.selection import (
     with_options,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
-from gitops_rollout.diff.comparison import Comparison
+from gitops_rollout.diff.comparison import Comparison, _join_pipelines
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
 from gitops_rollout.diff.read_side import SideReader
-from gitops_rollout.diff.validation import find_unrelated, validate_locations
+from gitops_rollout.diff.validation import _join_validations, find_unrelated, validate_locations
 from gitops_rollout.diff.workloads import WorkloadComparison
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import ask_checkout
 from gitops_rollout.kinds.registry import UpstreamSettings, known_kinds, workload_ref
 from gitops_rollout.onboarding.proposal.layout import environment_of
 from gitops_rollout.output.render.diff_text import impact_lines, join_lines, problem_item
@@ -199,17 +201,22 @@ def diff(args: DiffOptions) -> None:
     from gitops_rollout.onboarding.repository_diff import compare_repositories  # noqa: PLC0415
 
     with ExitStack() as stack:
-        reader, (old, new) = _open_all(stack, args, sides, args.path)
+        opened = _open_all(stack, args, sides, args.path)
         with console.spinner("Comparing"):
-            result = compare_repositories(
-                reader, old, new, build_all=args.build_all, may_fetch=args.fetch_charts
-            )
+            results = {
+                reader.pipeline.name: compare_repositories(
+                    reader, old, new, build_all=args.build_all, may_fetch=args.fetch_charts
+                )
+                for reader, (old, new) in opened
+            }
+        result = _join_pipelines(results)
         _PRINTERS[args.form](
             replace(result, warnings=(*result.warnings, *lint_relax_option(args.relax_rule)))
         )
     if result.errors:
         raise typer.Exit(ExitCode.REFUSED)
-    raise typer.Exit(ExitCode.RESTARTS if args.exit_code and result.may_disrupt else ExitCode.FINE)
+    may_disrupt = any(each.may_disrupt for each in results.values())
+    raise typer.Exit(ExitCode.RESTARTS if args.exit_code and may_disrupt else ExitCode.FINE)
 
 
 @with_options(ValidateOptions)
@@ -225,9 +232,10 @@ def validate(args: ValidateOptions) -> None:
     Exit codes: 0 everything is valid, 2 bad usage, 3 something is refused.
     """
     with ExitStack() as stack:
-        reader, locations = _open_all(stack, args, args.paths)
+        opened = _open_all(stack, args, args.paths)
+        reader, locations = opened[0]
         with console.spinner("Checking"):
-            result = validate_locations(reader, locations, environment_of)
+            result = _join_validations([validate_locations(*each, environment_of) for each in opened])
             found = (*result.problems, *result.warnings)
             # With settings, a pass reads every one of these files.
             is_noisy = len(found) > _MAX_UNRELATED and not reader.has_settings
@@ -280,23 +288,55 @@ def _summarize_unrelated(level: str, problems: Collection[Problem]) -> None:
 
 def _open_all(
     stack: ExitStack, args: DiffOptions | ValidateOptions, arguments: Sequence[str], folder: str = ""
-) -> tuple[SideReader, list[Location]]:
-    """Open the arguments, and return them with a reader for the pipeline's settings and the options.
+) -> list[tuple[SideReader, list[Location]]]:
+    """Open the arguments once for each pipeline that reads them, with a reader for its settings.
 
     No arguments stand for HEAD and the working tree.
     """
     checkout = None if arguments else find_working_tree()
-    arguments = arguments or [os.devnull]  # like a stream, it is in any source unless --path leads outside
     if arguments.count(STANDARD_INPUT) > 1:
         raise BadSettings("standard input can be read only once; give the other input as a file or as <(…)")
     # One side of a comparison is often a copy of the source in some other folder.
     enough = any if isinstance(args, DiffOptions) else all
-    settings, pipeline = select_local_settings(
+    named = arguments or [os.devnull]  # like a stream, it is in any source unless --path leads outside
+    sides = arguments or ["HEAD", str(checkout)]
+    # A patch is for one pipeline.
+    is_whole = not (folder or args.form is DiffFormat.JSONPATCH or any(map(_is_file_or_stream, sides)))
+    settings, pipelines = _select_pipelines(
         args.config,
         args.pipeline,
-        lambda found: enough(is_in_source(argument, folder, found.source.paths) for argument in arguments),
+        lambda found: enough(is_in_source(argument, folder, found.source.paths) for argument in named),
         checkout,
+        lambda found: is_whole and enough(_contains_source(side, found) for side in sides),
     )
+    values = [Path(os.path.expanduser(path)) for path in args.values or ()]
+    opened = []
+    for pipeline in pipelines:
+        reader = _create_reader(args, settings, pipeline)
+        if checkout is not None:
+            locations = open_uncommitted(stack, reader, checkout, folder)
+        else:
+            locations = [reader.open(stack, argument, folder) for argument in named]
+        opened.append((reader, reader.name_charts(locations, values, args.release)))
+    return opened
+
+
+def _is_file_or_stream(argument: str) -> bool:
+    path = os.path.expanduser(argument)
+    return argument == STANDARD_INPUT or (os.path.lexists(path) and not os.path.isdir(path))
+
+
+def _contains_source(argument: str, pipeline: Pipeline) -> bool:
+    """Return whether a folder or a Git revision has any of the pipeline's paths."""
+    path = Path(os.path.expanduser(argument))
+    if os.path.isdir(path):
+        return any(os.path.isdir(path / known) for known in pipeline.source.paths)
+    lookup = ("rev-parse", "--verify", "--quiet", "--end-of-options")
+    return any(ask_checkout(Path(), *lookup, f"{argument}:{known}") for known in pipeline.source.paths)
+
+
+def _create_reader(args: DiffOptions | ValidateOptions, settings: Settings, pipeline: Pipeline) -> SideReader:
+    """Apply the options to a pipeline's settings."""
     kinds = known_kinds(
         parse_kthena_option(args.kthena) or pipeline.kthena,
         parse_dynamo_option(args.dynamo) or pipeline.dynamo,
@@ -312,13 +352,7 @@ def _open_all(
         default_namespace=_parse_namespace(args.namespace) or pipeline.default_namespace,
         config_maps=args.config_maps or pipeline.config_maps,
     )
-    reader = SideReader(kinds, pipeline, settings)
-    if checkout is not None:
-        locations = open_uncommitted(stack, reader, checkout, folder)
-    else:
-        locations = [reader.open(stack, argument, folder) for argument in arguments]
-    values = [Path(os.path.expanduser(path)) for path in args.values or ()]
-    return reader, reader.name_charts(locations, values, args.release)
+    return SideReader(kinds, pipeline, settings)
 
 
 def _parse_namespace(name: str | None) -> str | None:
@@ -346,7 +380,7 @@ def _json_patch(old: Object, new: Object) -> list[Object]:
 def _print_text(result: Comparison) -> None:
     listed, unchanged = _split_unchanged(result)
     for workload in listed:
-        site = f" ({workload.site})" if workload.site else ""
+        site = f" ({place})" if (place := workload.site or workload.pipeline) else ""
         name = escape(single_line(workload_ref(workload.key) + site))
         console.out.print(f"[bold]{name}[/]: {console.verdict_markup(workload.impact.verdict)}", emoji=False)
         console.show_impact(workload.impact)
@@ -389,6 +423,7 @@ def _print_json(result: Comparison) -> None:
     workloads: Json = [
         {**json_output.key_json(workload.key), **json_output.impact_json(workload.impact)}
         | ({"deployedBy": workload.site} if workload.site else {})
+        | ({"pipeline": workload.pipeline} if workload.pipeline else {})
         for workload in result.workloads
     ]
     objects: Json = [change.to_json() for change in result.objects]
@@ -437,7 +472,7 @@ def _print_markdown(result: Comparison) -> None:
     listed, unchanged = _split_unchanged(result)
     for workload in listed:
         impact = workload.impact
-        site = f" ({code_span(workload.site)})" if workload.site else ""
+        site = f" ({code_span(place)})" if (place := workload.site or workload.pipeline) else ""
         title = f"### {_as_text(workload_ref(workload.key))}{site}: {impact.verdict}"
         # Messages quote the user's model names and paths.
         warnings, notes = (

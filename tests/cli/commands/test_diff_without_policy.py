@@ -434,7 +434,8 @@ def test_servers_with_and_without_a_policy_are_listed_once(edit, more):
 
 
 @slow
-def test_settings_cannot_make_diff_run_a_program_of_the_repository(edit):
+@pytest.mark.parametrize("options", [(), ("--pipeline", "prod")], ids=len)
+def test_settings_cannot_make_diff_run_a_program_of_the_repository(edit, options):
     edit({"specs/chat.yaml": server(), "specs/kustomization.yaml": "resources: [chat.yaml]"}, {})
     files = {
         "gitops-rollout.yaml": "kustomize: ./tool\n" + settings("name: prod"),
@@ -442,7 +443,7 @@ def test_settings_cannot_make_diff_run_a_program_of_the_repository(edit):
     }
     write(Path.cwd(), {**files, "specs/chat.yaml": server("v2")})
     Path("tool").chmod(0o755)
-    result = run("diff", "-o", "json")
+    result = run("diff", "-o", "json", *options)
     assert (changes(result), "runs only with --config" in result.err) == (RESTART, True)
 
 
