@@ -21,10 +21,8 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.locations import display_name
 from gitops_rollout.diff.policies import compare_policies
 from gitops_rollout.kinds.config_map_diff import compare_specs
-from gitops_rollout.kinds.own_counts import _separate_scaling
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.replica_size import is_resized
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.attachments.objectives import forecast_objectives
@@ -414,8 +412,6 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     impact = resizing.warn_of_waiting_counts(kind, old, new, impact)
     impact = image_updates.describe_planned_update(kind, now.policy, old, new, impact)
     impact = parallel_impact(kind, old, new, impact, routers.components, now.policy)
-    if impact.surge is None and is_resized(kind, old, new):  # otherwise a pass scales before the rollout
-        impact = _separate_scaling(kind, old, new, impact)
     # These warnings matter when they are new, and whenever a rollout is about to begin.
     earlier = () if impact.restarts else (*was.warnings, *before.stranded_warnings(key, before))
     warnings = (
