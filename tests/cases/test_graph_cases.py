@@ -240,11 +240,15 @@ def test_44_scaling_never_takes_stable_below_the_partition() -> None:
         assert int(str(stage.sizes[A]["Decode"])) >= 3
 
 
-def test_44_3_scaling_to_zero_and_back_keeps_the_split() -> None:
+def test_44_3_scaling_to_zero_and_back_restores_the_split_by_its_gates() -> None:
     stage = half_way()
     stage.source(graph(B, dict.fromkeys(REPLICAS, 0))).settle()
     assert stage.sizes == {A: dict.fromkeys(REPLICAS, 0), B: dict.fromkeys(REPLICAS, 0)}
     stage.source(graph(B, dict.fromkeys(REPLICAS, 2))).settle()
+    # Nothing shows yet that the candidate has a ready pod again, so its traffic waits for the step's gate.
+    assert stage.sizes == {A: dict.fromkeys(REPLICAS, 2), B: dict.fromkeys(REPLICAS, 1)}
+    assert stage.traffic == ([], [(A, 100)])
+    stage.through("half-traffic").through("drained")
     assert stage.sizes == {A: dict.fromkeys(REPLICAS, 1), B: dict.fromkeys(REPLICAS, 1)}
     assert stage.traffic == ([], [(A, 50), (B, 50)])
 
