@@ -9,7 +9,7 @@ PASS = {
 WORKLOAD = KEY | {
     "reason", "message", "stable", "candidate", "offered", "attempt", "step", "partition", "requests",
     "change", "gate", "waiting", "impact", "conditions", "checks", "notes", "errors", "revisions",
-    "health", "cause", "position", "update", "capacity", "targets", "room", "outage",
+    "health", "cause", "position", "update", "capacity", "targets", "room", "outage", "queued",
 }  # fmt: skip
 GATE = {"step", "revision", "effect", "allows", "branch", "pullRequest", "from", "closed", "hold"}
 WAITING = {"for", "since", "who", "how", "command", "back"}

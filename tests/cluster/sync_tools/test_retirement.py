@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.cli.commands import give_back
 from gitops_rollout.cluster.sync_tools import hand_over
 from tests.cluster.sync_tools.environment import _remove_sync_objects
@@ -97,7 +98,8 @@ def test_new_cluster_runs_the_output_and_not_the_old_owner(environment, root, ha
     environment.until(environment.is_synced)
     environment.tool.resync()
     assert read_image(environment) == "engine:1"
-    assert not (environment.objects.get(environment.sync_object("old")) or {}).get("status", {}).get("sync")
+    # An ApplicationSet may create its Application with an empty sync status.
+    assert not at(environment.objects.get(environment.sync_object("old")), "status", "sync", "status")
     assert (
         environment.objects.get(environment.sync_object("old")) is None or environment.tool.name == "argocd"
     )
