@@ -147,6 +147,9 @@ def open_environment(tool, folder):
         finally:
             with tool.paused:  # a sync in progress could create further sync objects
                 _remove_sync_objects(tool)
+                if tool.real:  # it cannot be paused
+                    time.sleep(5)
+                    _remove_sync_objects(tool)
 
 
 def _remove_sync_objects(tool):
