@@ -79,7 +79,7 @@ def test_in_place_rollout_waits_for_a_crd_that_keeps_partitions(graphs: Stage) -
     graphs.players = [DynamoPlayer(graphs.server, graphs.namespace, Way.PROPOSAL)]
     graphs.until("Stable")
     graphs.change("1.1.0", "1.2.0", "assist.yaml")
-    assert "RolloutFieldKept" in status_of(graphs.until("WaitingForProof", merges=0)).message
+    assert "CRD to support partitions" in status_of(graphs.until("WaitingForProof", merges=0)).message
     with graph_crd_with_partitions(graphs.server):
         graphs.until("WaitingForGate", merges=1)
         assert graphs.images() == {OLD: 5, NEW: 3}
