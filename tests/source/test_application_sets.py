@@ -73,7 +73,7 @@ LONG = yaml.safe_dump({"list": {"elements": [{"text": "x" * 100_000, "all": [*ra
         (SQUARE, "x" * 100_000),
         (LONG, "{{text}}" * 20_000),
         (LONG, "{{ range .all }}{{ range $.all }}{{ range $.all }}{{ end }}{{ end }}{{ end }}"),
-        (LONG, "{{ $a := list .text }}" + "{{ $a = list $a $a }}" * 60 + "{{ toJson $a }}"),
+        (LONG, "{{ $a := .text }}" + "{{ $a = print $a $a }}" * 60 + "{{ toJson $a }}"),
     ],
     ids=["results", "literal", "placeholders", "loops", "doubling"],
 )
