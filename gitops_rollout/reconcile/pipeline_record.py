@@ -4,17 +4,18 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 
+from gitops_rollout.api.config_maps import look_alike
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.references import rename_config_maps
+from gitops_rollout.kinds.revision.references import find_readable_keys, rename_config_maps
 from gitops_rollout.output.attempts import AttemptRecord, read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
 from gitops_rollout.revision.changed_fields import FieldValues, read_fields
-from gitops_rollout.revision.config_maps import bind_config_maps
+from gitops_rollout.revision.config_maps import bind_config_maps, plain_config_maps
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.semantics.canonical import forms_equal
@@ -149,4 +150,23 @@ class WorkloadRecord:
             return False
         if self.pipeline.versions_config_maps or revision.config_maps:
             spec = bind_config_maps(spec, partial(find_config_map, source, self.key.namespace), [revision])
-        return forms_equal(self.kind.canonical(spec.text), self.kind.canonical(revision.text))
+        is_equal = forms_equal(self.kind.canonical(spec.text), self.kind.canonical(revision.text))
+        return is_equal and not self._has_unseen_content(source, revision)
+
+    def _has_unseen_content(self, source: Source, revision: Revision) -> bool:
+        """Return whether a ConfigMap that it reads by its plain name has changed since the last pass.
+
+        The revision records that content only when a pass sees the first change.
+        """
+        plain = plain_config_maps(self.key, revision)
+        unrecorded = [name for name, content in plain.items() if content is None]
+        if not (self.pipeline.versions_config_maps and unrecorded and self.state):
+            return False
+        seen = self.pipeline.source_at(self.state.accepted.commit) or source
+        namespace = self.key.namespace
+        for name in unrecorded:
+            old, new = (find_config_map(each, namespace, name).content for each in (seen, source))
+            keys = find_readable_keys(revision.text, namespace, name)
+            if old is not None and new is not None and not look_alike(old, new, keys):
+                return True
+        return False

@@ -81,6 +81,19 @@ def test_change_waits_for_the_earlier_environment(running):
     assert "staging" in status_of(workload).message
 
 
+def test_image_that_the_earlier_environment_runs_waits_for_no_config_map(running):
+    """Staging's revision has no record of the content, and is still the one that the source asks for."""
+    gitrepo.make_bare(output := running.folder / "staging.git")
+    staging = replace(running.pipeline, name="staging", output=OutputSettings(str(output)))
+    running.configure(after=("staging",))
+    running.settings = replace(running.settings, pipelines=(staging, running.pipeline))
+    running.commit({"specs/chat.yaml": chat("engine:2")})
+    with open_pipeline(running.settings, staging) as earlier:
+        earlier.run_pass(running.now)
+    running.push(other=config_map("two", name="other"))
+    assert len(running.gates()) == 1
+
+
 def test_abort_restores_the_content_while_the_source_keeps_the_change(rolling):
     assert rolling.reads() == {"copy two"}
     rolling.poll(Command.ABORT)
