@@ -79,7 +79,7 @@ def test_published_secret_stays_but_gains_no_variable(team):
 
 def test_api_server_refuses_the_secret_unless_its_variables_were_substituted(team, server):
     team.poll()
-    namespace = secrets.token_hex(4)
+    namespace = f"variables-{secrets.token_hex(4)}"
     assert server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}}).status == 201
     published = team.read(FILE).replace("serving", namespace)
     substituted, _ = Variables({"TOKEN": "real"}).substitute(published)
