@@ -22,20 +22,6 @@ from gitops_rollout.pipeline.settings_file import (
 )
 
 
-def select_local_settings(
-    config: Path | None,
-    name: str | None,
-    reads_arguments: Callable[[Pipeline], bool] = lambda _: True,
-    checkout: Path | None = None,
-) -> tuple[Settings, Pipeline]:
-    """Return the settings and the pipeline to read with. Raises BadSettings if those named are unusable.
-
-    The file at the root of `checkout` is used if the current folder has none.
-    """
-    settings, (pipeline,) = _select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
-    return settings, pipeline
-
-
 def _select_pipelines(
     config: Path | None,
     name: str | None,
@@ -43,7 +29,11 @@ def _select_pipelines(
     checkout: Path | None,
     is_contained: Callable[[Pipeline], bool],
 ) -> tuple[Settings, Sequence[Pipeline]]:
-    """Like `select_local_settings`, but among several pipelines return those that the arguments contain."""
+    """Return the settings and the pipelines to read with. Raises BadSettings if those named are unusable.
+
+    Of several pipelines, those that the arguments contain are returned. The file at the root of `checkout`
+    is used if the current folder has none.
+    """
     is_named = config is not None or name is not None
     is_trusted = config is not None
     if config is None and checkout is not None and not default_settings_file().is_file():

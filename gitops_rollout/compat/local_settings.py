@@ -1,0 +1,21 @@
+"""The released way to choose one pipeline for `diff` and `validate`, which now read several."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.cli.local_settings import _select_pipelines
+
+
+def select_local_settings(
+    config: Path | None,
+    name: str | None,
+    reads_arguments: Callable[[Pipeline], bool] = lambda _: True,
+    checkout: Path | None = None,
+) -> tuple[Settings, Pipeline]:
+    """Return the settings and the pipeline to read with. Raises BadSettings if those named are unusable.
+
+    The file at the root of `checkout` is used if the current folder has none.
+    """
+    settings, (pipeline,) = _select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
+    return settings, pipeline
