@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeVar
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.diff.changed_builds import read_changed
@@ -19,6 +20,8 @@ from gitops_rollout.diff.workloads import (
 )
 from gitops_rollout.source.kustomize.dropped import find_dropped
 from gitops_rollout.source.parsed_source import Source
+
+_Change = TypeVar("_Change", WorkloadComparison, ObjectChange)
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,20 +62,31 @@ def _join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
     workloads: list[WorkloadComparison] = []
     objects: list[ObjectChange] = []
     for name, result in results.items():
-        # Each pipeline finds the same servers without a policy, and several may have the same object.
-        labelled = (each if each.site else replace(each, pipeline=name) for each in result.workloads)
-        workloads += [each for each in labelled if not each.site or each not in workloads]
-        objects += [each for each in result.objects if each not in objects]
+        workloads += [each if each.site else replace(each, pipeline=name) for each in result.workloads]
+        objects += result.objects
     every = results.values()
+    # Each pipeline finds the same servers without a policy, and several may have the same object.
     return replace(
         first,
-        workloads=workloads,
-        objects=objects,
+        workloads=_drop_repeats(workloads),
+        objects=_drop_repeats(objects),
         errors=tuple(dict.fromkeys(problem for result in every for problem in result.errors)),
         warnings=[*dict.fromkeys(problem for result in every for problem in result.warnings)],
         not_compared=[*dict.fromkeys(problem for result in every for problem in result.not_compared)],
         unchanged_builds=sum(result.unchanged_builds for result in every),
     )
+
+
+def _drop_repeats(changes: Sequence[_Change]) -> list[_Change]:
+    """Keep the first of equal changes. They are not hashable, so only those with one key are compared."""
+    seen: dict[object, list[_Change]] = {}
+    kept = []
+    for change in changes:
+        same_key = seen.setdefault(change.key, [])
+        if change not in same_key:
+            same_key.append(change)
+            kept.append(change)
+    return kept
 
 
 def compare_locations(reader: SideReader, old: Location, new: Location, *, build_all: bool) -> Comparison:

@@ -68,6 +68,22 @@ def test_diff_fails_for_a_restart_in_the_last_pipeline_alone(fleet):
     assert (result.code, list_verdicts(result)) == (4, {"staging": "NO_CHANGE", "prod-eu": "RESTART"})
 
 
+def test_diff_and_validate_leave_out_a_folder_that_no_pipeline_reads(fleet):
+    fleet.has({"drafts/chat.yaml": serving()})
+    Path("drafts/chat.yaml").write_text(serving("0.10.2"), encoding="utf-8")
+    result = run("diff", "-o", "json", "--exit-code")
+    assert (result.code, set(list_verdicts(result).values())) == (0, {"NO_CHANGE"})
+    assert fleet("validate", ".").out == "2 workloads valid, 0 problems.\n"
+    assert run("diff", "--path", "drafts", "--exit-code").code == 4
+
+
+def test_diff_lists_an_object_of_several_pipelines_once(fleet):
+    notes = "{apiVersion: v1, kind: ConfigMap, metadata: {name: notes, namespace: serving}, data: {a: b}}"
+    Path("base/notes.yaml").write_text(notes, encoding="utf-8")
+    Path("base/kustomization.yaml").write_text("resources: [chat.yaml, notes.yaml]", encoding="utf-8")
+    assert [change["name"] for change in run("diff", "-o", "json").json["objects"]] == ["notes"]
+
+
 def test_an_abort_shows_its_deadline_although_other_pipelines_are_polled(fleet):
     def in_production(*command):
         return fleet(*command, "-p", "prod-eu").out
