@@ -4,5 +4,6 @@
 contents under their released names. `importer` is the import hook that applies the table, with a
 DeprecationWarning; the top-level package installs it. `aliases` forwards renamed members and parameters.
 `retired` holds released definitions that the product no longer uses, and `allocation` those that computed
-weights and counts. `kinds` adapts workload kinds that were written for an earlier release.
+weights and counts. `local_settings` chooses a single pipeline for local files. `kinds` adapts workload kinds
+that were written for an earlier release.
 """
