@@ -3,7 +3,7 @@
 import json
 from dataclasses import fields, replace
 from datetime import timedelta
-from itertools import groupby
+from itertools import groupby, pairwise
 from random import Random
 from types import SimpleNamespace
 
@@ -489,6 +489,15 @@ def test_random_rollouts_lose_only_the_minutes_that_their_policies_need(seed):
 @pytest.mark.parametrize("seed", [700328, 700531])
 def test_capacity_returns_in_time_when_new_pods_find_no_room(seed):
     assert run_seed(seed).failures == []
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the canary keeps the GPU until it has drained")
+def test_a_canary_does_not_take_the_gpu_that_a_rollout_without_surge_has_freed():
+    fleet = outage_goal.draw_fleet(700531)
+    fleet.run(3)
+    snapshots = fleet.members[1].snapshots
+    waits = (later.now - earlier.now for earlier, later in pairwise(snapshots) if earlier.pending_gpus)
+    assert sum(waits, timedelta()) < 5 * MINUTE
 
 
 def judge_only(monkeypatch, policy, spare_gpus, disturb=lambda _fleet: None):
