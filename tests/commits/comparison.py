@@ -131,12 +131,16 @@ class Comparison:
         self._apply(commit.before.to_yaml(side.namespace) for commit, side in sides)
         self.node.settle(self.now)
         self._push(lambda commit: commit.before)
-        proposal = self.user.init("--context", "test", "--apply", "--approve-once")
+        options = ("--context", "test", "--apply", "--approve-once")
+        # By default, `init` proposes downtime for a Deployment under Recreate. A commit may take that back.
+        defaults = self.user.init(*options, "--dry-run")["files"]
+        proposal = self.user.init(*options, "--no-accept-downtime")
         commits = {result.commit.name: result.commit for result in self.results}
         for workload in proposal["workloads"]:
-            policy = yaml.safe_load((self.user.checkout / workload["file"]).read_text())
+            policy = yaml.safe_load(defaults[workload["file"]])
             if commits.pop(policy["metadata"]["namespace"]).accepts_downtime:
-                policy["spec"]["capacity"] = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
+                if policy["spec"]["strategy"] != "Recreate":
+                    policy["spec"]["capacity"] = {"maxSurge": 0, "maxUnavailable": 1, "downtime": "Accepted"}
                 self.user.write({workload["file"]: yaml.safe_dump(policy)})
         assert not commits
         (pipeline,) = self.user.pipelines

@@ -41,7 +41,10 @@ def propose_files(workload, spare_gpus=None):
     repository = MemoryRepository()
     checkout = SourceFiles(repository, repository.commit({_FILE: json.dumps(workload).encode()}))
     gateway = GatewayChoice("edge", "gateways", "istio")
-    request = replace(INIT_REQUESTS["init-once"], gateway=gateway, spare_gpus=spare_gpus)
+    # Pods with host ports would otherwise stop first, although the spare GPUs stand for a free node.
+    request = replace(
+        INIT_REQUESTS["init-once"], gateway=gateway, spare_gpus=spare_gpus, _refuses_downtime=bool(spare_gpus)
+    )
     return propose(request, checkout, lambda _settings: ClusterFacts())
 
 
