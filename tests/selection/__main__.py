@@ -40,7 +40,7 @@ def update_seconds(path: Path, folder: Path) -> None:
     _save(path, [replace(entry, seconds=seconds.get(entry.test, entry.seconds)) for entry in entries])
 
 
-def rank_tests(path: Path, folder: Path, budget: float) -> None:
+def rank_tests(path: Path, folder: Path, budget: float | None) -> None:
     """Choose the ranked entries again, from the measurements in a folder."""
     reach = Reach()
     long_tests: dict[str, Measurement] = {}
@@ -56,7 +56,12 @@ def rank_tests(path: Path, folder: Path, budget: float) -> None:
         sys.exit(f"{folder} lacks the reach of the fast or the long tests: run `make ci-rank`.")
     by_fast_tests = len(reach.points)
     total = len(reach.points.union(*(test.reach for test in long_tests.values())))
-    entries = choose_entries(ci_list.read_entries(path), long_tests, reach, budget)
+    entries = ci_list.read_entries(path)
+    if budget is None:
+        # Chosen tests share fewer fixtures than in the measured run, and new entries need room.
+        named = ci_list.sum_seconds(entry for entry in entries if entry.reason != RANKED)
+        budget = named + 0.9 * (BUDGET_SECONDS - named)
+    entries = choose_entries(entries, long_tests, reach, budget)
     print(f"The fast tests and {len(long_tests)} long tests reach {total} lines and branches.")
     print(f"Fast tests reach {by_fast_tests / total:.1%}, and with the list {len(reach.points) / total:.1%}.")
     _save(path, entries)
@@ -92,8 +97,7 @@ def main() -> None:
 
     rank = commands.add_parser("rank", help=rank_tests.__doc__)
     rank.add_argument("folder", type=Path)
-    # Chosen tests share fewer fixtures than in the measured run, and new entries need room.
-    rank.add_argument("--seconds", type=float, default=0.98 * BUDGET_SECONDS, help="CPU seconds to fill")
+    rank.add_argument("--seconds", type=float, help="CPU seconds to fill (default: nearly the budget)")
 
     commands.add_parser("changed", help="Print the tests for changes since a commit.").add_argument("commit")
 

@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from tests.project.checkout import ROOT
-from tests.selection.ci_list import RANKED, Entry, read_entries, write_entries
+from tests.selection.ci_list import BUDGET_SECONDS, RANKED, Entry, read_entries, write_entries
 from tests.selection.measurements import read_measurements
 
 pytestmark = pytest.mark.slow
@@ -133,3 +133,7 @@ def test_reach_is_recorded_for_each_test_and_its_commands_and_ranked(run, tmp_pa
     assert run("tests.selection", "--list=list", "rank", "records").returncode == 0
     listed = {entry.test.partition("::")[2] for entry in read_entries(tmp_path / "list")}
     assert listed == files.keys() - {"test_fast", "test_skipped", "test_data[NOTSET]"}
+
+    write_entries([Entry("test_elsewhere.py::test_harm", BUDGET_SECONDS - 5, "harm")], tmp_path / "list")
+    assert run("tests.selection", "--list=list", "rank", "records").returncode == 0
+    assert RANKED in {entry.reason for entry in read_entries(tmp_path / "list")}
