@@ -51,5 +51,6 @@ OPEN_FAULTS = {
     "a return to a former stable moves traffic although the policy is unreadable": 900283,
     "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
     "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
+    "the pending pod of a Manual rollout takes the GPU of an evicted neighbour": 100049,
 }
 """These still fail. `test_resizing.py` has further ones."""
