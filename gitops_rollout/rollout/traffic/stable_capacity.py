@@ -139,8 +139,20 @@ def _may_be_replacing(inputs: PlanInput, builder: PlanBuilder) -> bool:
         return False
     # If the cluster was not read, the next pass finds out under Cluster proof.
     if observation.answers:
-        return observation.is_replacing
+        return observation.is_replacing or _is_step_unfinished(inputs, builder)
     return builder.policy.proof is Proof.CLUSTER or _may_have_one_ready(inputs, builder)
+
+
+def _is_step_unfinished(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the controller is about to stop another replica of stable.
+
+    All replicas are ready for a moment after a partition has arrived, and between two replacements.
+    """
+    if any(pod.state is PodState.FAILING for pod in inputs.observation.observed_pods or ()):
+        return False
+    ready = count_ready(inputs, builder, builder.state.candidate)
+    splits = routing.component_splits(inputs.kind, builder.history, builder.state)
+    return any(name in ready and ready[name] < split.candidate for name, split in splits.items())
 
 
 def _may_have_one_ready(inputs: PlanInput, builder: PlanBuilder) -> bool:
