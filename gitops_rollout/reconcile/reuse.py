@@ -1,4 +1,9 @@
-"""Decide whether a workload must be planned, or whether an earlier decision about it still holds."""
+"""Decide whether a workload must be planned, or whether an earlier decision about it still holds.
+
+`status`, `plan`, and a changed RolloutPolicy or freeze plan all workloads. A rollout is planned in every pass
+while its pods start, and while its next gate needs a drain or a probe. A waiting rollout that renames its
+object is planned again when a Service or a Deployment changes in its namespace.
+"""
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field

@@ -4,6 +4,8 @@ It runs after the push and keeps no state: the inventory is read from the cluste
 repeat. Folders that changed or drifted are applied first, starting with workloads whose new revision is being
 withdrawn, and before them the source's Services that lead to it. Objects whose files were removed are pruned
 last.
+
+A pass makes 2 requests and one list for each kind, plus 6 for a changed workload and 9 for a new one.
 """
 
 from collections.abc import Callable, Collection, Mapping

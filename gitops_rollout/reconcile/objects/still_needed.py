@@ -9,6 +9,7 @@ which are not published.
 
 Example: one commit switches the spec from ConfigMap `config-v1` to `config-v2` and deletes `config-v1`. The
 old pods still mount it, so it stays until their revision can neither run nor be rolled back to at once.
+Until then, a pass parses all pass-through files.
 
 Terms:
 - A workload's "needs" are the objects that its revisions and its route reference.
