@@ -85,12 +85,12 @@ def test_canary_grows_by_whole_gangs_and_replaces_stable(running, operator):
     assert unexpected == set()
 
 
-@pytest.mark.parametrize("stable_pods", [1 + 2 + 2 * 2, 2], ids=["at half", "with only prefill left"])
+@pytest.mark.parametrize("stable_pods", [1 + 2 + 2 * 2, 2 + 2 * 2], ids=["at half", "without its frontend"])
 def test_abort_returns_whole_gangs_and_traffic_to_stable(running, operator, stable_pods):
     running.change("1.1.0", "1.2.0", "assist.yaml")
     running.until("WaitingForGate", merges=2)
     assert weights(operator) == {"1.1.0": 50, "1.2.0": 50}
-    if stable_pods == 2:
+    if stable_pods < PODS // 2:
         running.until("WaitingForProof", merges=1)
         for _ in range(30):
             running.turn()
