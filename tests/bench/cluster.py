@@ -3,8 +3,8 @@
 One pipeline observes and applies all of them. They are published, rest, get a new image, and wait at a gate.
 ModelServings come first, and then Deployments. A second number spreads those over that many namespaces.
 
-Waiting Deployments may take twice the requests and CPU of ModelServings. Their CPU meets that limit by less
-than the noise between runs.
+Waiting Deployments may take twice the requests and CPU of ModelServings. To compare their CPU, the two fleets
+take turns, because a machine's speed can drift while the second one is set up.
 """
 
 import gc
@@ -249,18 +249,19 @@ def measure_passes(fleet: Fleet) -> dict[str, Pass]:
 
 
 def print_rows(many: int = 1_000, namespaces: int = 50) -> tuple[dict[str, Pass], dict[str, Pass]]:
-    with open_fleet(many) as fleet:
-        servings = measure_passes(fleet)
-    baseline = servings[WAITING]
-    subject = f"a pass, {many:,} observed rollouts wait at a gate"
-    print_comparison(subject, baseline.cost, "a pass at rest", servings[AT_REST].cost, 5)
-
     names = [f"team-{number}" for number in range(namespaces)]
-    with open_fleet(many, partial(DeploymentFleet, namespaces=names)) as fleet:
-        deployments = measure_passes(fleet)
-    waiting = deployments[WAITING]
+    with open_fleet(many) as first:
+        servings = measure_passes(first)
+        subject = f"a pass, {many:,} observed rollouts wait at a gate"
+        print_comparison(subject, servings[WAITING].cost, "a pass at rest", servings[AT_REST].cost, 5)
+        with open_fleet(many, partial(DeploymentFleet, namespaces=names)) as second:
+            deployments = measure_passes(second)
+            turns = [(first.once(at_gates=many), second.once(at_gates=many)) for _ in range(RUNS)]
+    serving_cost, deployment_cost = (lowest(run.cost for run in runs) for runs in zip(*turns, strict=True))
     subject = f"a pass, {many:,} Deployments wait at a gate"
-    print_comparison(subject, waiting.cost, "ModelServings", baseline.cost, 2)
+    print_comparison(subject, deployment_cost, "ModelServings", serving_cost, 2)
+    baseline = servings[WAITING]
+    waiting = deployments[WAITING]
     ratio = waiting.requests / baseline.requests
     figures = f"{waiting.requests} / {baseline.requests}"
     print_row("its API requests", "ModelServings", figures, f"{ratio:.2f}", "", check_limit(ratio, 2))
