@@ -51,6 +51,7 @@ OPEN_FAULTS = {
     "a return to a former stable moves traffic although the policy is unreadable": 900283,
     "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
     "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
+    "the pending pods of a Manual rollout take the GPUs of its own evicted stable": 100032,
     "the pending pod of a Manual rollout takes the GPU of an evicted neighbour": 100049,
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable and a neighbour": 100144,
 }
