@@ -16,6 +16,8 @@ class DeploymentPlayer:
     namespace: str
     owner_version: str = "apps/v1"
     """The pods' ReplicaSets do not exist. A garbage collector spares them only if it lacks this API."""
+    crashing_image: str = ""
+    """The pods of this image are in a crash loop instead."""
 
     def tick(self) -> None:
         path = f"/apis/apps/v1/namespaces/{self.namespace}/deployments"
@@ -26,8 +28,13 @@ class DeploymentPlayer:
             if value["status"].get("observedGeneration") != metadata["generation"]:
                 counts = ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")
                 status = dict.fromkeys(counts, value["spec"]["replicas"])
+                if self._crashes(value["spec"]["template"]):
+                    status |= {"readyReplicas": 0, "availableReplicas": 0}
                 status["observedGeneration"] = metadata["generation"]
                 self.server.ask("PATCH", f"{path}/{metadata['name']}/status", {"status": status}, MERGE)
+
+    def _crashes(self, pod: Any) -> bool:
+        return bool(pod["spec"]["containers"][0]["image"] == self.crashing_image)
 
     def _run_pods(self, wanted: dict[str, Any]) -> None:
         path = f"/api/v1/namespaces/{self.namespace}/pods"
@@ -43,4 +50,9 @@ class DeploymentPlayer:
             assert created.status == 201, created.message
             # A fixed time, so that the pods of a restored recording do not seem to have restarted.
             pod["status"]["conditions"][0]["lastTransitionTime"] = "2026-01-05T12:00:00Z"
+            if self._crashes(pod):
+                container = {"name": pod["spec"]["containers"][0]["name"], "ready": False, "restartCount": 5}
+                container["state"] = {"waiting": {"reason": "CrashLoopBackOff"}}
+                pod["status"]["containerStatuses"] = [container]
+                pod["status"]["conditions"][0]["status"] = "False"
             self.server.ask("PATCH", f"{path}/{name}/status", {"status": pod["status"]}, MERGE)

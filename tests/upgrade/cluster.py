@@ -28,7 +28,7 @@ from tests.servers.engine import Engine, Engines
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 from tests.servers.kthena_router import KthenaRouterPlayer
 from tests.servers.planner import Scalers
-from tests.upgrade.scenarios import SCENARIOS, UPDATE_IMAGE
+from tests.upgrade.scenarios import FIRST_IMAGE, SCENARIOS, UPDATE_IMAGE
 
 COLLECTIONS = {
     "modelservings": "apis/workload.serving.volcano.sh/v1alpha1",
@@ -93,7 +93,8 @@ def _create_engine(scenario, image):
 def _create_players(stage, dynamo):
     where = stage.server, stage.namespace
     if "deployment" in stage.namespace:
-        return [DeploymentPlayer(*where)]
+        crashing = FIRST_IMAGE if SCENARIOS[stage.namespace].has_crashing_stable else ""
+        return [DeploymentPlayer(*where, crashing_image=crashing)]
     if "planner" in stage.namespace:
         return [Scalers(*where), DynamoPlayer(*where, dynamo)]
     if "graph" in stage.namespace:

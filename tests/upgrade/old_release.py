@@ -1,6 +1,6 @@
 """Run passes of the release in PYTHONPATH: one JSON request per input line, one JSON summary per output line.
 
-Except for probes and forced aborts, this script uses only what every recorded release has.
+Except for probes, forced aborts and overrides, this script uses only what every recorded release has.
 """
 
 import json
@@ -23,11 +23,18 @@ except ImportError:
 def run_pass(request):
     settings, now = read_settings(request["settings"]), datetime.fromisoformat(request["now"])
     report = None
+    chosen = settings.pipelines[request.get("pipeline", 0)]
     if request.get("probes") and not request["abort"]:
         from gitops_rollout.pipeline.single_pass import run_single_pass  # noqa: PLC0415
 
-        report = run_single_pass(settings, settings.pipelines[0], lambda runner: runner.run_pass(now))
-    with opened(settings, settings.pipelines[0]) as pipeline:
+        report = run_single_pass(settings, chosen, lambda runner: runner.run_pass(now))
+    with opened(settings, chosen) as pipeline:
+        if request.get("override"):
+            (workload,) = pipeline.preview(now).workloads
+            promote = Order(
+                type(Order.ABORT.kind).PROMOTE, step=request["override"], reason="urgent", override=True
+            )
+            report = pipeline.once(now, {workload.key: promote})
         aborted = pipeline.preview(now).workloads if request["abort"] else ()
         abort = replace(Order.ABORT, force=True) if request.get("force") else Order.ABORT
         report = report or pipeline.once(now, {workload.key: abort for workload in aborted})

@@ -16,7 +16,7 @@ from tests.reconcile.support.world import NOON
 from tests.servers import api_server, dynamo
 from tests.servers.planner import Scalers
 from tests.upgrade.cluster import connect, converge, serve_metrics
-from tests.upgrade.recordings import RELEASES, create_stage
+from tests.upgrade.recordings import RELEASES, STAGING_OUTPUT, create_stage
 from tests.upgrade.scenarios import SCENARIOS, UPDATE_IMAGE, Scenario
 from tests.upgrade.unpacking import start_passes
 
@@ -30,12 +30,12 @@ class Recorder:
     scenario: Scenario
     snapshots: dict = field(default_factory=dict)
 
-    def run_pass(self, *, abort=False):
+    def run_pass(self, *, abort=False, **options):
         converge(self.stage)
         self.stage.now += timedelta(seconds=15)
         request = {"settings": self.stage.settings, "now": self.stage.now.isoformat(), "abort": abort}
         engines = self.stage.engines
-        request |= {"probes": bool(engines), "force": self.scenario.forces_abort}
+        request |= {"probes": bool(engines), "force": self.scenario.forces_abort, **options}
         with engines.answering() if engines else nullcontext():
             print(json.dumps(request), file=self.release.stdin, flush=True)
             return json.loads(self.release.stdout.readline())
@@ -44,6 +44,8 @@ class Recorder:
         """Save the first snapshot of each name."""
         team = self.stage.team
         branches = {"source": gitrepo.head(team.source), "output": gitrepo.branches(team.output)}
+        if self.scenario.follows_staging:
+            branches["staging"] = gitrepo.head(team.folder / STAGING_OUTPUT)
         return self.snapshots.setdefault(name, {"name": name, "now": self.stage.now.isoformat(), **branches})
 
     def save_awaited_keys(self):
@@ -104,6 +106,28 @@ class Recorder:
         unschedulable.clear()
         self.stage.now += timedelta(hours=2)
 
+    def advance_staging(self):
+        """Merge the earlier pipeline's gates until it is at rest."""
+        output = self.stage.team.folder / STAGING_OUTPUT
+        for _ in range(90):
+            result = self.run_pass(pipeline=1)
+            if result["wrote"]:
+                continue
+            if result["done"]:
+                return
+            if gates := [branch for branch in gitrepo.branches(output) if branch != "main"]:
+                gitrepo.merge(output, "main", *gates)
+            else:
+                self.stage.now += timedelta(minutes=3)
+        raise AssertionError("staging is stuck")
+
+    def get_past_staging(self):
+        self.run_pass()
+        if self.scenario.overridden_step:
+            self.run_pass(override=self.scenario.overridden_step)
+        else:
+            self.advance_staging()
+
     def commit(self, files, patch):
         tag = re.compile(r"(image: \S+:\d+\.\d+\.)\d+")
         self.stage.team.commit({name: tag.sub(rf"\g<1>{patch}", text) for name, text in files.items()})
@@ -121,7 +145,12 @@ class Recorder:
         """Publish the files, roll out the tag x.y.98, then abort the tag x.y.99 half way."""
         scenario = self.scenario
         self.commit(files, 97)
+        if scenario.follows_staging:
+            self.advance_staging()
         self.advance("first")
+        if scenario.follows_staging:
+            self.commit(files, 96)
+            self.run_pass()
         if scenario.planned_workers:
             Scalers(self.stage.server, self.stage.namespace).plan("chat", "Worker", scenario.planned_workers)
             self.advance("scaled")
@@ -130,11 +159,16 @@ class Recorder:
         files = replace_text(files, scenario.edited)
         self.commit(files, 98)
         self.stage.merged.clear()
+        if scenario.follows_staging:
+            self.get_past_staging()
+            self.save("update-cleared")
         if scenario.lacks_room:
             self.wait_for_room()
         self.advance("update")
         if "update-stuck" not in self.snapshots:
             self.commit(files, 99)
+            if scenario.follows_staging:
+                self.get_past_staging()
             self.advance("abort", merges=max(1, len(self.stage.merged) // 2))
             self.run_pass(abort=True)
             self.save("abort-ordered")
@@ -144,6 +178,8 @@ class Recorder:
         """Write the commits of both repositories as one bundle, and the snapshots beside it."""
         team = self.stage.team
         gitrepo.git(team.output, "fetch", "--quiet", str(team.source), "main:source")
+        if self.scenario.follows_staging:
+            gitrepo.git(team.output, "fetch", "--quiet", str(team.folder / STAGING_OUTPUT), "main:staging")
         commits = {commit for snapshot in self.snapshots.values() for commit in snapshot["output"].values()}
         for number, commit in enumerate(
             gitrepo.git(team.output, "merge-base", "--independent", *commits).split()

@@ -13,6 +13,7 @@ from tests.cluster.support.stage import Stage
 from tests.upgrade.scenarios import SCENARIOS
 
 RELEASES = Path(__file__).parent / "releases"
+STAGING_OUTPUT = "staging.git"
 
 
 @dataclass(frozen=True)
@@ -27,6 +28,8 @@ class Snapshot:
     output: dict[str, str]
     merged: str = ""
     """The output's head after the old release had read the merge of the open gate."""
+    staging: str = ""
+    """The head of the earlier pipeline's output, which has a repository of its own."""
 
     def __str__(self):
         return f"{self.release}-{self.scenario}-{self.name}"
@@ -53,6 +56,10 @@ def create_stage(folder, scenario, now):
     team = create_team(folder)
     pipeline = {"name": "default", "source": {"url": str(team.source)}, "output": {"url": str(team.output)}}
     settings = {"cache": str(folder / "cache"), "pipelines": [pipeline | SCENARIOS[scenario].settings]}
+    if SCENARIOS[scenario].follows_staging:
+        output = {"url": str(gitrepo.make_bare(folder / STAGING_OUTPUT))}
+        settings["pipelines"][0]["after"] = ["staging"]
+        settings["pipelines"].append(pipeline | {"name": "staging", "output": output})
     namespace = scenario if SCENARIOS[scenario].cluster else "serving"
     return RecordedStage(team, None, namespace, settings, now=now)
 
@@ -62,10 +69,10 @@ def restore(snapshot, folder, **settings):
     stage = create_stage(folder, snapshot.scenario, datetime.fromisoformat(snapshot.now))
     stage.settings["pipelines"][0] |= settings
     bundle = RELEASES / snapshot.release / f"{snapshot.scenario}.bundle"
-    for bare, branches in (
-        (stage.team.source, {"main": snapshot.source}),
-        (stage.team.output, snapshot.output),
-    ):
+    repositories = {stage.team.source: {"main": snapshot.source}, stage.team.output: snapshot.output}
+    if snapshot.staging:
+        repositories[folder / STAGING_OUTPUT] = {"main": snapshot.staging}
+    for bare, branches in repositories.items():
         gitrepo.git(bare, "bundle", "unbundle", str(bundle))
         for branch, commit in branches.items():
             gitrepo.point(bare, branch, commit)

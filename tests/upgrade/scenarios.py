@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
+from tests.traffic.pickers import fleet, specs
 
 PRESETS = "  soak: 10m\n  checks: [errors, {preset: ttft, max: 1, onFailure: Rollback}]\n"
 QUERY = """\
@@ -31,6 +32,7 @@ SHARED_LABEL = {
 }
 DEFAULT_ROLES = "    multinode: {nodeCount: 2}\n    roles: [{name: leader}, {name: worker}]\n"
 IMAGE = "registry.example.com/vllm:0.10.1"
+FIRST_IMAGE = "registry.example.com/vllm:0.10.97"
 UPDATE_IMAGE = "registry.example.com/vllm:0.10.98"
 PROBE = "  checks: [{preset: probe, onFailure: Rollback}]\n"
 PLANNER = f"""\
@@ -57,6 +59,16 @@ spec:
   podSelector: {matchLabels: {app: chat}}
   ingress: [{ports: [{port: 8000}]}]
 """
+AUTOSCALER = """\
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: chat, namespace: serving}
+spec:
+  scaleTargetRef: {apiVersion: workload.serving.volcano.sh/v1alpha1, kind: ModelServing, name: chat}
+  minReplicas: 4
+  maxReplicas: 8
+"""
+TWO_GPUS = {"nvidia.com/gpu: 1": "nvidia.com/gpu: 2"}
 KEY_VARIABLE = {"name": "MODE", "valueFrom": {"configMapKeyRef": {"name": "chat", "key": "old-key"}}}
 
 
@@ -83,6 +95,11 @@ class Scenario:
     forces_abort: bool = False
     awaited_keys: tuple[str, ...] = ()
     """Short-lived keys of the stored state. Each gets a snapshot when the update first stores it."""
+    follows_staging: bool = False
+    """Whether the pipeline is `after` another, which the update passes behind a revision that it skips."""
+    overridden_step: str = ""
+    """The step with which `promote --override` starts each rollout, while that other pipeline does nothing."""
+    has_crashing_stable: bool = False
 
 
 def deployment_files(replicas, steps, policy, **container):
@@ -101,6 +118,12 @@ def graph_files(policy, components=""):
         "chat.yaml": graph(IMAGE, frontends=2) + components,
         "rollout.yaml": rollout(GRAPH, "Service/chat-frontend") + policy,
     }
+
+
+def pool_files():
+    policy = specs.rollout("implementation: istio, endpointPicker: {template: chat-epp}")
+    files = specs.files(chat=fleet.pairs(), pool=fleet.ONE_PORT, rollout=f"{policy}  steps: [50%, 100%]\n")
+    return {path.removeprefix("specs/"): text for path, text in files.items()}
 
 
 def on_kthena_router(model, policy, replicas):
@@ -159,6 +182,21 @@ SCENARIOS = {
     ),
     "graph-service": Scenario(appended=graph_files(PRESETS)),
     "graph-planner": Scenario(appended=graph_files(PRESETS, PLANNER)),
+    "pool-roles": Scenario(appended=pool_files(), replaced={":v0.10": ":0.10"}),
+    "queued": Scenario("07-parallel", {"policy.yaml": PRESETS}, follows_staging=True),
+    "overridden": Scenario("07-parallel", follows_staging=True, overridden_step="1"),
+    "fewer-groups": Scenario("14-in-place", settings=MAIN, edited={"replicas: 4": "replicas: 3"}),
+    "fewer-parallel": Scenario("07-parallel", edited={"replicas: 4": "replicas: 3"}),
+    "resized": Scenario("07-parallel", edited={**TWO_GPUS, "replicas: 4": "replicas: 2"}),
+    "resized-limits": Scenario(
+        "14-in-place",
+        {"policy.yaml": "  replicasFrom: Cluster\n", "autoscaler.yaml": AUTOSCALER},
+        replaced={"[1, 50%, 100%]": "[100%]"},
+        edited={**TWO_GPUS, "minReplicas: 4": "minReplicas: 2", "maxReplicas: 8": "maxReplicas: 4"},
+    ),
+    "cluster-deployment-lost": Scenario(
+        appended=deployment_files(2, ["50%", "100%"], QUERY), cluster=True, has_crashing_stable=True
+    ),
     "cluster-graph-planner": Scenario(
         appended=graph_files(f"  proof: Cluster\n{QUERY}", PLANNER), cluster=True, planned_workers=4
     ),

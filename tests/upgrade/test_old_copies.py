@@ -22,6 +22,7 @@ FORMATS = {
     "a3b91c9b": 3,
     "f2e99fd0": 4,
     "813d08dd": 5,
+    "b703a9ee": 6,
 }
 POLICY = """
 apiVersion: gitops-rollout.io/v1alpha1

@@ -82,7 +82,9 @@ def expected_specs(snapshot, stage, commit):
 
 def comparable_specs(snapshot, stage):
     """Return the published specs, without the address of a renamed graph if the release kept none."""
-    specs = with_short_rule_names(published_specs(stage))
+    specs = published_specs(stage)
+    if snapshot.scenario != "pool-roles":  # no release with short rule names has recorded it
+        specs = with_short_rule_names(specs)
     if snapshot.release not in WITHOUT_ADDRESSES:
         return specs
     return {path: spec for path, spec in specs.items() if "/traffic/address-" not in path}
@@ -165,6 +167,8 @@ def run_to_end(stage):
     "cluster-postponed/update-postponed",
     "cluster-deployment-recreate/update-gate-100pct",
     "update-asleep",
+    "update-cleared",
+    "cluster-deployment-lost/update-gate-100pct",
     "update-goal",
     "update-joining",
     "abort-ordered",
