@@ -23,7 +23,7 @@ from tests.servers.sync_tools import argocd, real_controllers
 from tests.upgrade.unpacking import start_passes, unpack_release
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
-RELEASES = {"0.3.0": "f2e99fd0", "0.4.0": "813d08dd"}
+RELEASES = {"0.3.0": "f2e99fd0", "0.5.0": "b703a9ee"}
 FIRST = Application()
 SECOND = Application(tag=2, port=8080)
 THIRD = Application(tag=3, port=8080)
@@ -101,7 +101,7 @@ def run_old_pass(old, team, settings):
 
 @follows("start/production.md", *SET_UP)
 def test_a_rollout_of_the_last_release_finishes_after_the_upgrade(guide, team, tmp_path):
-    upgrade_during_rollout("0.4.0", guide, team, tmp_path)
+    upgrade_during_rollout("0.5.0", guide, team, tmp_path)
 
 
 @follows("start/production.md", *SET_UP)
@@ -109,6 +109,7 @@ def test_an_upgrade_from_0_3_keeps_the_service_that_changes_its_folder(guide, te
     if team.tool.name == "argocd":  # that release's Applications need a project that allows every namespace
         anywhere = {"destinations": [{"server": "*", "namespace": "*"}]}
         assert team.tool.objects.patch(argocd.INSTALLED[-1], {"spec": anywhere}, "admin").status == 200
+    guide.replace("--take --push", "--take")  # that release has no such option
     upgrade_during_rollout("0.3.0", guide, team, tmp_path)
 
 
@@ -116,7 +117,6 @@ def upgrade_during_rollout(version, guide, team, tmp_path):
     checkout = unpack_release(RELEASES[version], tmp_path / "release")
     guide.stand_in("gitops-rollout", f'PYTHONPATH={checkout} exec {sys.executable} -m gitops_rollout "$@"')
     assert version in guide.shell("gitops-rollout --version")
-    guide.replace("--take --push", "--take")  # that release has no such option
     old_owner = team.sync_folder("models", "models")
     team.until(lambda: team.call() == {"1"})
     stable = team.pods()

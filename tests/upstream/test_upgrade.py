@@ -23,7 +23,7 @@ from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.service_clients import calling, only
 
-RELEASE = "813d08dd"
+RELEASE = "b703a9ee"
 POLICY = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout
