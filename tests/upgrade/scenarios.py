@@ -98,7 +98,7 @@ class Scenario:
     follows_staging: bool = False
     """Whether the pipeline is `after` another, which the update passes behind a revision that it skips."""
     overridden_step: str = ""
-    """The step with which `promote --override` starts each rollout, while that other pipeline does nothing."""
+    """The step with which `promote --override` starts each rollout, while that other pipeline idles."""
     has_crashing_stable: bool = False
 
 
