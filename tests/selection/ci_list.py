@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATH = Path(__file__).parents[1] / "ci.tsv"
-BUDGET_SECONDS = 1120
-"""CPU seconds. Two slow cores take about 13 minutes for that, and about 20 for all of CI."""
+BUDGET_SECONDS = 1500
+"""CPU seconds. Two slow cores take about 17 minutes for that, and about 25 for all of CI."""
 
 RANKED = "ranked"
 REASONS = {
