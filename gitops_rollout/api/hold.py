@@ -18,6 +18,8 @@ class HoldKind(StrEnum):
     POLICY_UNREADABLE = "PolicyUnreadable"
     SPEC_REFUSED = "SpecRefused"
     """The spec is invalid, unreadable or missing, so no step is taken without a merge."""
+    REJECTED = "Rejected"
+    """The revision has the values that an abort or a rollback in this pipeline has rejected."""
     ENVIRONMENT = "Environment"
     DRY_RUN_REFUSED = "DryRunRefused"
     DRY_RUN_PENDING = "DryRunPending"

@@ -1,7 +1,10 @@
 """The git commands that contact a remote (ls-remote, fetch and push), with failures mapped to exceptions."""
 
+import math
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -15,6 +18,17 @@ from gitops_rollout.ports import RefUpdate
 
 _SHALLOW = "shallow roots are not allowed"
 _NOT_ATOMIC = "does not support --atomic"
+_TIMEOUT_LIMIT: ContextVar[float] = ContextVar("timeout_limit", default=math.inf)
+
+
+@contextmanager
+def limit_timeouts(seconds: float) -> Iterator[None]:
+    """Shorten the timeout of the requests that this thread sends to remotes."""
+    token = _TIMEOUT_LIMIT.set(seconds)
+    try:
+        yield
+    finally:
+        _TIMEOUT_LIMIT.reset(token)
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +104,8 @@ class Transport:
 
     def _run_git(self, git_dir: str, *arguments: str, stdin: bytes = b"") -> GitResult:
         """Run a git command with the remote's credentials and timeout."""
-        command = GitCommand(git_dir, self.remote.timeout_seconds, self.remote.environment(self.askpass))
+        timeout = min(self.remote.timeout_seconds, _TIMEOUT_LIMIT.get())
+        command = GitCommand(git_dir, timeout, self.remote.environment(self.askpass))
         with span(f"git {arguments[0]}", remote=str(self.remote)):
             try:
                 return command.run(*arguments, stdin=stdin)

@@ -135,12 +135,15 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
     before = published.file.state
     # The approval on the branch now, and the one in the service's last commit.
     merged, approved = published.file.approved, published.last_written.approved
+    vetoed = [veto.revision for veto in after.vetoes if before.veto_of(veto.revision) is None]
     rows: tuple[tuple[bool, _Summary], ...] = (
         (before.held != after.held and after.held is None, Wording.FOLLOW_SOURCE),
         (
             before.held != after.held,
             Wording.HOLD_ROLLBACK.format(revision=after.held and after.held.revision),
         ),
+        (bool(vetoed), f"reject the changes of {' and '.join(vetoed)}"),
+        (len(before.vetoes) > len(after.vetoes), "accept the rejected changes again"),
         (len(before.baselines) < len(after.baselines), "import its history"),
         (before.baselines != after.baselines, "unpin its imported baselines"),
         (bool(after.waiting_since) > bool(before.waiting_since), "wait for room"),

@@ -10,8 +10,9 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   remote charts.
 - Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `rules` decides.
   `concurrency` and `environments` make rollouts wait for each other, and `rendered_plan` turns a plan into
-  file changes, which `decisions` collects. `clearance` applies the rules of `after`. For that, `trials`
-  finds how a change has fared in another pipeline, from that one's `pipeline_record`.
+  file changes, which `decisions` collects. `clearance` applies the rules of `after`. For that,
+  `shared_values` relates a change to another pipeline's, and `trials` finds how it has fared there, from that
+  one's `pipeline_record`. `first_publication` chooses a new workload's revision by the same rules.
 - Write. `publisher` pushes the output branch and then the gate branches, which `pending_gate` selects and
   describes. `gate_push` isolates a refused branch, `attribution` records the source's authors, and
   `moved_workloads` links the gates of a moved workload.

@@ -1,11 +1,11 @@
 """Decide whether the other pipelines let a revision roll out in this one.
 
 The same change must have passed in each pipeline under `after`. If one of those has no counterpart, or has
-not run the change, the pipelines before it are asked too. A failure of the change holds it in all connected
-pipelines, except those before the one where it failed.
+not run the change, the pipelines before it are asked too. A failure of the change, or a person's veto, holds
+it in all connected pipelines, except those before the one where that happened.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -14,13 +14,15 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord
-from gitops_rollout.reconcile.trials import FAILURES, Change, Outcome, Result, Trial
+from gitops_rollout.reconcile.trials import FAILURES, Change, Outcome, Result, Trial, judge_veto
+from gitops_rollout.revision.changed_fields import Field, FieldValues, describe_fields, pair_fields
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.origin import find_origin
 from gitops_rollout.rollout.state.pipeline_order import Clearance
+from gitops_rollout.rollout.state.veto import Veto
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +38,17 @@ class _Objection:
 
 
 @dataclass
+class _Answers:
+    """The other pipelines' answers about one revision."""
+
+    outcomes: dict[str, list[Outcome]] = field(default_factory=dict)
+    objections: list[_Objection] = field(default_factory=list)
+    veto: str = ""
+    untried: str = ""
+    is_incomplete: bool = False
+
+
+@dataclass
 class ClearanceJudge:
     """Finds the clearances of one workload's revisions, in one pass."""
 
@@ -45,42 +58,58 @@ class ClearanceJudge:
     read_record: Callable[[str], PipelineRecord]
     find_counterparts: Callable[[str], Sequence[WorkloadKey] | Outcome]
     """Returns the workloads of a pipeline to ask, or the outcome if it does not depend on them."""
-    _objections: dict[tuple[str, str], list[_Objection]] = field(default_factory=dict, init=False)
+    _answers: dict[tuple[str, str], _Answers] = field(default_factory=dict, init=False)
 
     def find_clearance(self, state: State, history: History, revision: Revision) -> Clearance:
-        if (state.stable, revision.id) not in self._objections:
-            self._objections[state.stable, revision.id] = self._list_objections(state, history, revision)
-        known = self._objections[state.stable, revision.id]
-        objections = [objection for objection in known if _applies(objection, state, revision)]
+        """Judge a newer revision than stable, or stable itself before its first publication."""
+        if (state.stable, revision.id) not in self._answers:
+            self._answers[state.stable, revision.id] = self._collect_answers(state, history, revision)
+        answers = self._answers[state.stable, revision.id]
+        cleared = Clearance(veto=answers.veto, untried=answers.untried, is_incomplete=answers.is_incomplete)
+        objections = [objection for objection in answers.objections if _applies(objection, state, revision)]
         if not objections:
-            return Clearance()
+            return cleared
         failures = [objection for objection in objections if objection.outcome.result in FAILURES]
         shown = {objection.pipeline: objection.outcome.description for objection in failures or objections}
         message = "; ".join(f"{name}, {reason}" for name, reason in shown.items())
         outcomes = [objection.outcome for objection in objections]
-        return Clearance(
-            Hold(HoldKind.ENVIRONMENT, message, tuple(shown)),
-            tuple(dict.fromkeys(objection.cause for objection in objections)),
+        return replace(
+            cleared,
+            hold=Hold(HoldKind.ENVIRONMENT, message, tuple(shown)),
+            causes=tuple(dict.fromkeys(objection.cause for objection in objections)),
             is_rejected=bool(failures),
             is_skipped=any(outcome.result is Result.SKIPPED for outcome in outcomes),
             needs_decision=any(outcome.needs_decision for outcome in outcomes),
         )
 
-    def _list_objections(self, state: State, history: History, revision: Revision) -> list[_Objection]:
+    def _collect_answers(self, state: State, history: History, revision: Revision) -> _Answers:
         watched = list_watched(self.after, self.pipeline)
+        answers = _Answers()
+        if not watched:
+            return answers
         try:
-            change = self._describe_change(state, history, revision) if watched else None
-            outcomes = {name: self._ask(name, change) for name in watched if change is not None}
+            change = self._describe_change(state, history, revision)
+            for name in watched:
+                answers.outcomes[name] = self._ask(name, change, answers)
         except RolloutError as error:
             unreadable = Outcome(Result.PENDING, describe_unreadable(error))
-            outcomes = {name: [unreadable] for name in watched}
-        failures = [
-            _Objection(name, outcome)
-            for name, found in outcomes.items()
-            for outcome in found
-            if outcome.result in FAILURES
-        ]
-        return [*failures, *_require_passes(self.after, self.pipeline, outcomes)]
+            answers = _Answers({name: [unreadable] for name in watched}, is_incomplete=True)
+        else:
+            answers.untried = self._describe_untried(change, answers)
+        for name, outcomes in answers.outcomes.items():
+            answers.objections += (_Objection(name, found) for found in outcomes if found.result in FAILURES)
+        earlier = (answers.outcomes[name] for name in list_earlier(self.after, self.pipeline))
+        tested = {own for outcomes in earlier for outcome in outcomes for own in outcome.tested}
+        answers.objections += _require_passes(self.after, self.pipeline, answers.outcomes, tested)
+        return answers
+
+    def _describe_untried(self, change: Change, answers: _Answers) -> str:
+        """Name the changed fields that have run nowhere else, although the workload follows another one."""
+        earlier = (self.find_counterparts(name) for name in list_earlier(self.after, self.pipeline))
+        if all(isinstance(found, Outcome) or not found for found in earlier):
+            return ""
+        outcomes = [outcome for found in answers.outcomes.values() for outcome in found]
+        return describe_fields(change.fields.difference(*(outcome.tested for outcome in outcomes)))
 
     def _describe_change(self, state: State, history: History, revision: Revision) -> Change:
         inputs = self.inputs
@@ -88,7 +117,8 @@ class ClearanceJudge:
         is_newest = workload.asks_for(inputs.source_commit, revision)
         origin = find_origin(state, revision)
         pending = (state.offered, state.candidate, *(entry.revision for entry in state.queued))
-        earlier = (origin.commit, origin.head) if revision.id in pending else (inputs.find_change(),)
+        is_recorded = revision.id in (state.stable, *pending)
+        earlier = (origin.commit, origin.head) if is_recorded else (inputs.find_change(),)
         # A force push may have removed them.
         commits = [commit for commit in earlier if workload.pipeline.contains(commit)]
         if is_newest:
@@ -96,22 +126,84 @@ class ClearanceJudge:
         unique = tuple(dict.fromkeys(commits or [origin.head]))
         return Change(workload, state, history, revision, unique, is_newest)
 
-    def _ask(self, name: str, change: Change) -> list[Outcome]:
+    def _ask(self, name: str, change: Change, answers: _Answers) -> list[Outcome]:
         """Return the outcome in each counterpart, with a description that follows the pipeline's name."""
         counterparts = self.find_counterparts(name)
         if isinstance(counterparts, Outcome):
+            answers.is_incomplete |= counterparts.result is not Result.PASSED
             return [counterparts]
         record = self.read_record(name)
+        absence = None
         if not any(map(change.workload.pipeline.contains, change.commits)):
-            return [Outcome(Result.SKIPPED, "as a force push has removed this change's commit")]
-        if not any(map(record.contains, change.commits)):
-            message = f"whose source does not hold commit {change.commits[-1][:10]} yet"
-            return [Outcome(Result.PENDING, message)]
+            absence = Outcome(Result.SKIPPED, "as a force push has removed this change's commit")
+        elif not any(map(record.contains, change.commits)):
+            absence = Outcome(
+                Result.PENDING, f"whose source does not hold commit {change.commits[-1][:10]} yet"
+            )
         outcomes = []
         for key in counterparts:
-            outcome = Trial(change, record.workload(key)).outcome
+            trial = Trial(change, record.workload(key))
+            holding, later = _list_vetoes(trial)
+            if later and not answers.veto:
+                answers.veto = later[0].describe(name)
+            if absence is not None and not holding:
+                continue
+            outcome = judge_veto(holding[0]) if holding else trial.outcome
+            if later and not holding and outcome.veto is not None:  # a person here decides if it is a fix
+                outcome = Outcome(Result.PENDING, outcome.description, is_stuck=not _awaits_merge(trial))
             outcomes.append(replace(outcome, description=f"where {workload_ref(key)} {outcome.description}"))
-        return outcomes
+        return outcomes or [absence] if absence is not None else outcomes
+
+
+def _awaits_merge(trial: Trial) -> bool:
+    return trial.other.state is not None and trial.other.state.vetoedOffer is not None
+
+
+def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
+    """Return the other workload's vetoes of a change: those after its commit, and those before it."""
+    change = trial.change
+    holding: list[Veto] = []
+    earlier: list[Veto] = []
+    for recorded in reversed(trial.other.state.vetoes if trial.other.state is not None else ()):
+        veto = _rename_fields(recorded, trial)
+        if not veto.matches(change.values) and not veto.matches(_translate(trial)):
+            continue
+        if _is_overruled(veto, trial):
+            continue
+        is_fix = not change.is_first and _is_later(trial, change.commits[0], veto)
+        (earlier if is_fix else holding).append(recorded)
+    return holding, earlier
+
+
+def _rename_fields(veto: Veto, trial: Trial) -> Veto:
+    """Give a veto's fields our names for components and containers."""
+    revision = trial.other.revision(veto.revision)
+    theirs = [*(trial.other.read_values(revision) if revision is not None else ()), *veto.fields]
+    return veto.with_fields(pair_fields(theirs, trial.change.values))
+
+
+def _translate(trial: Trial) -> FieldValues:
+    values = {**trial.change.values, **trial.shared.translation.values}
+    return {own: value for own, value in values.items() if value is not None}
+
+
+def _is_overruled(veto: Veto, trial: Trial) -> bool:
+    """Return whether stable has the values because a person let a fix through, or has always had them."""
+    change = trial.change
+    if change.is_first:  # it has no stable, so the other workload's counts
+        stable = trial.other.state.stable if trial.other.state is not None else veto.revision
+        return stable != veto.revision and veto.matches(trial.shared.read_revision(stable) or {})
+    if not veto.matches(change.stable_values):
+        return False
+    former = filter(None, map(change.history.get, change.state.stables))
+    has_introduced = any(not veto.matches(change.workload.read_values(revision)) for revision in former)
+    return not has_introduced or _is_later(trial, change.stable.commit, veto)
+
+
+def _is_later(trial: Trial, commit: str, veto: Veto) -> bool:
+    """Return whether a commit is known to have come after a veto."""
+    is_known = bool(veto.commit) and trial.change.workload.pipeline.contains(commit)
+    return is_known and not trial.other.pipeline.is_ancestor(commit, veto.commit)
 
 
 def describe_unreadable(error: RolloutError) -> str:
@@ -119,19 +211,18 @@ def describe_unreadable(error: RolloutError) -> str:
 
 
 def _require_passes(
-    after: After, follower: str, outcomes: Mapping[str, Sequence[Outcome]]
+    after: After, follower: str, outcomes: Mapping[str, Sequence[Outcome]], tested: Set[Field]
 ) -> Iterator[_Objection]:
-    """Yield the objections of a pipeline's predecessors."""
+    """Yield the objections of a pipeline's predecessors. `tested` has the fields that any of them has run."""
     for name in after.get(follower, ()):
         found = outcomes[name]
         if unfinished := [outcome for outcome in found if outcome.result is not Result.PASSED]:
             yield _Objection(name, unfinished[0])
         elif not any(outcome.has_run for outcome in found):
-            objections = list(_require_passes(after, name, outcomes))
-            earlier = (outcome for other in list_earlier(after, name) for outcome in outcomes[other])
-            if not objections and not any(outcome.has_run for outcome in earlier):
-                objections = [_Objection(name, outcome) for outcome in found if outcome.is_untested]
-            yield from objections
+            objections = list(_require_passes(after, name, outcomes, tested))
+            yield from objections or (
+                _Objection(name, outcome) for outcome in found if not outcome.untested <= tested
+            )
 
 
 def _applies(objection: _Objection, state: State, revision: Revision) -> bool:

@@ -21,7 +21,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.reconcile.clearance import ClearanceJudge, describe_unreadable
-from gitops_rollout.reconcile.pipeline_record import PipelineRecord
+from gitops_rollout.reconcile.pipeline_record import PipelineRecord, WorkloadRecord
 from gitops_rollout.reconcile.snapshot import list_workloads
 from gitops_rollout.reconcile.trials import Outcome, Result
 from gitops_rollout.report.pass_report import Report, WorkloadReport
@@ -139,6 +139,10 @@ class EarlierEnvironments:
         ordered = self.add_order(inputs, source)
         planned = (precomputed if ordered is inputs else None) or plan(ordered, published)
         state = planned.state
+        # The source's revision may take the place of a rollback's first gate, once it is cleared.
+        may_follow = state.held is not None and state.offered not in (None, state.candidate)
+        if may_follow and self.names and self.read_status is not None:
+            planned = replace(planned, look_again=inputs.now)
         is_pending = state.queued or (state.offered is not None and not targets_former_stable(state))
         watched = list_watched(self._graph, self.pipeline) if is_pending and not planned.blocked else []
         if not watched:
@@ -158,6 +162,16 @@ class EarlierEnvironments:
         # Keep polling: events in other pipelines close a gate or clear a revision, but move none of our refs.
         may_change = (planned.gate_to_open or state.queued) and self.read_status is not None
         return replace(planned, look_again=inputs.now) if may_change else planned
+
+    def list_earlier_counterparts(self, inputs: PlanInput, source: Source) -> list[WorkloadRecord]:
+        """Return a workload's counterparts in all pipelines before this one. May raise RolloutError."""
+        subject = (inputs.key, inputs.source_commit, inputs.now, source)
+        return [
+            self.read_record(name).workload(key)
+            for name in sorted(list_earlier(self._graph, self.pipeline))
+            if self.read_record is not None
+            for key in self.find_counterparts(name, *subject).keys
+        ]
 
     @cached_property
     def _graph(self) -> Mapping[str, Sequence[str]]:

@@ -30,6 +30,7 @@ from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
 from gitops_rollout.report.conditions import AWAITED_FACTS
 from gitops_rollout.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.revision.describe import describe_revision
+from gitops_rollout.rollout.phases.source_spec.succession import NOT_RUN_ELSEWHERE
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.external_checks import external_checks
 from gitops_rollout.rollout.state.facts import FactType
@@ -54,6 +55,7 @@ _REVIEWER_CODES = (
     GRAPH_RENAMED,
     LAST_PODS_SELECTED,
     NO_NEW_GROUPS,
+    NOT_RUN_ELSEWHERE,
     OBJECTIVE_ON_ONE_POOL,
     PAIRS_MIXED,
     POLICY_NOT_ATTACHED,

@@ -4,17 +4,17 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 
-from gitops_rollout.api.config_maps import look_alike
+from gitops_rollout.api.config_maps import ConfigMapVersion, look_alike
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.references import find_readable_keys, rename_config_maps
+from gitops_rollout.kinds.revision.references import find_readable_keys
 from gitops_rollout.output.attempts import AttemptRecord, read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.ports import Repository
-from gitops_rollout.revision.changed_fields import FieldValues, read_fields
+from gitops_rollout.revision.changed_fields import FieldValues, read_revision
 from gitops_rollout.revision.config_maps import bind_config_maps, plain_config_maps
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.model import State
@@ -132,16 +132,23 @@ class WorkloadRecord:
         return source.specs.get(self.key) if source is not None else None
 
     def read_values(self, revision: Revision | Spec) -> FieldValues:
-        """Read a revision as the source spells it, with the plain names of its ConfigMaps."""
-        plain_names = {version.copy_name: version.name for version in revision.config_maps}
-        text = rename_config_maps(revision.text, self.key.namespace, plain_names)
-        return read_fields(self.kind, text, revision.config_maps)
+        """Read a revision. A ConfigMap that it does not record has the content of the last pass."""
+        assumed: tuple[ConfigMapVersion, ...] = ()
+        if None in plain_config_maps(self.key, revision).values():
+            pipeline = self.pipeline
+            state = self.state if pipeline.versions_config_maps else None
+            seen = pipeline.source_at(state.accepted.commit) if state is not None else None
+            assumed = self._bind(Spec(self.key, revision.text, {}), seen or pipeline.source).config_maps
+        return read_revision(self.kind, self.key, revision, assumed)
 
     def values_at(self, commit: str) -> FieldValues | None:
         source, spec = self.pipeline.source_at(commit), self.spec_at(commit)
         if source is None or spec is None:
             return None
-        return self.read_values(bind_config_maps(spec, partial(find_config_map, source, self.key.namespace)))
+        return read_revision(self.kind, self.key, self._bind(spec, source))
+
+    def _bind(self, spec: Spec, source: Source) -> Spec:
+        return bind_config_maps(spec, partial(find_config_map, source, self.key.namespace))
 
     def asks_for(self, commit: str, revision: Revision) -> bool:
         """Return whether the workload has this revision in a source commit."""

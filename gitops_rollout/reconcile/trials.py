@@ -1,29 +1,27 @@
 """Find out how a change of one pipeline has fared in another one.
 
-Revision ids differ between environments, but source commits do not. Two revisions *correspond* if one source
-commit asks for both. The other pipeline's output branch records its attempts at corresponding revisions, and
-the newest that passed or failed gives the result. A failure counts only if it concerns the same change.
-Where each environment gets a commit of its own, equal values in the changed fields relate them instead.
+`shared_values` says which values the other workload must have run. Its output branch records its rollouts,
+and the newest one with those values gives the result. A failure counts even if it had only some of them,
+because nobody knows which was at fault.
 """
 
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import cached_property
 
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.gates.text.rollback_notice import _describe_failure
 from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
-from gitops_rollout.revision.changed_fields import Field, FieldValues, align_names, compare_fields
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import Revision
+from gitops_rollout.reconcile.shared_values import Change as Change  # noqa: PLC0414  # a released name
+from gitops_rollout.reconcile.shared_values import SharedValues, Value
+from gitops_rollout.revision.changed_fields import Field, FieldValues, compare_fields, describe_fields
 from gitops_rollout.rollout.state.check_verdict import single_line
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.origin import find_origin
-from gitops_rollout.rollout.traffic.routing import changed_components
+from gitops_rollout.rollout.state.veto import Veto
 
 
 class Result(Enum):
@@ -38,9 +36,6 @@ class Result(Enum):
 
 FAILURES = (Result.FAILING, Result.REJECTED)
 _NOT_STARTED = "has not started this change"
-_EARLIER_ATTEMPTS = 10
-"""How far another pipeline may be ahead for its attempts to be found by their values."""
-_MAX_COMMITS = 50
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,41 +44,31 @@ class Outcome:
     description: str = ""
     """Worded to follow the name of the other workload."""
     has_run: bool = False
-    """Whether the other workload has passed with the change, rather than being unaffected by it."""
+    """Whether the other workload has passed with the whole change, rather than being unaffected by it."""
     is_untested: bool = False
     """Whether the change was meant for the other workload too, but no pod there has run it."""
     is_stuck: bool = False
     """Whether a pending outcome will not change by itself."""
+    tested: frozenset[Field] = frozenset()
+    untested: frozenset[Field] = frozenset()
+    """The changed fields that pods have run there, and those that `is_untested` refers to."""
+    veto: Veto | None = None
+    """Set if a person's decision is the cause of a rejection."""
 
     @property
     def needs_decision(self) -> bool:
         return self.result is Result.REJECTED or self.is_untested or self.is_stuck
 
 
-@dataclass(frozen=True)
-class Change:
-    """The step from stable to a newer revision, in the pipeline that waits."""
+@dataclass(frozen=True, slots=True)
+class _Run:
+    """One attempt of the other workload, or the revision that was stable before the oldest."""
 
-    workload: WorkloadRecord
+    revision: str
+    stable: str
+    """The revision that it was to replace."""
+    outcome: Outcome
     state: State
-    history: History
-    revision: Revision
-    commits: tuple[str, ...]
-    """Source commits that ask for the revision, oldest first."""
-    is_newest: bool
-    """Whether the source still asks for it."""
-
-    @property
-    def stable(self) -> Revision:
-        return self.history[self.state.stable]
-
-    @cached_property
-    def values(self) -> FieldValues:
-        return self.workload.read_values(self.revision)
-
-    @cached_property
-    def fields(self) -> frozenset[Field]:
-        return compare_fields(self.workload.read_values(self.stable), self.values)
 
 
 @dataclass
@@ -92,195 +77,145 @@ class Trial:
 
     change: Change
     other: WorkloadRecord
-    _shared_commits: dict[str, str | None] = field(default_factory=dict, init=False)
-    _values: dict[str, FieldValues | None] = field(default_factory=dict, init=False)
+    shared: SharedValues = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.shared = SharedValues(self.change, self.other)
 
     @cached_property
     def outcome(self) -> Outcome:
-        return self._judge_by_values() or self._judge_by_commits()
+        if self.other.state is None:
+            return self._judge_unstarted({})
+        translation = self.shared.translation
+        outcomes = [self._judge_separate(own, value) for own, value in sorted(translation.separate.items())]
+        if translation.joint:
+            outcomes.append(self._judge_joint(translation.joint))
+        if translation.overridden:
+            cause = f"overrides or lacks the changed {describe_fields(translation.overridden)}"
+            outcomes.append(_untested(f"{cause}, so this change has not run there", translation.overridden))
+        worst = max(outcomes, key=lambda found: (found.result.value, found.is_untested), default=None)
+        if worst is not None and worst.result is not Result.PASSED:
+            return worst
+        tested = self.change.fields.intersection(own for found in outcomes for own in found.tested)
+        untested = frozenset(own for found in outcomes for own in found.untested)
+        has_run = bool(tested) and tested == self.change.fields
+        return replace(worst or Outcome(Result.PASSED), has_run=has_run, tested=tested, untested=untested)
 
-    def _judge_by_values(self) -> Outcome | None:
-        """Find the newest attempt that brought each value, unless our commit gave it to both workloads."""
-        change = self.change
-        then = self._read_commit(change.commits[0]) or {}
-        if all(then.get(own) == change.values.get(own) for own in change.fields):
-            return None
-        attempts = self.other.attempts_since(change.commits[0], _EARLIER_ATTEMPTS)
-        unknown, passes = set(change.fields), []
-        for attempt, outcome in _judge_attempts(attempts):
-            brought = self._list_brought(attempt) & unknown
-            if brought and outcome.result in FAILURES:
-                return outcome
-            if brought and (attempt.after is None or outcome.result is Result.PASSED):
-                unknown -= brought
-                passes.append(self._check_replicas(attempt) if outcome.result is Result.PASSED else outcome)
-            if not unknown:
-                return next(filter(None, passes), Outcome(Result.PASSED, has_run=True))
+    def _judge_joint(self, values: Mapping[Field, Value]) -> Outcome:
+        runs = self._list_runs(self.other.attempts_since(self.change.commits[0], 1))
+        return self._search(runs, values, self.change.later_fields) or self._judge_unstarted(values)
+
+    def _judge_separate(self, own: Field, value: Value) -> Outcome:
+        if outcome := self._search(self._list_runs(self.shared.past_attempts), {own: value}):
+            return outcome
+        if _has_values(self.shared.newest, {own: value}):
+            return self._judge_unstarted({own: value})
+        return _untested(f"has not passed the new {describe_fields([own])}", [own])
+
+    def _search(
+        self, runs: Iterable[_Run], values: Mapping[Field, Value], later_fields: Iterable[Field] = ()
+    ) -> Outcome | None:
+        """Return the result of the newest run that has failed with any of the values, or has them all."""
+        for run in runs:
+            old = self.shared.read_revision(run.stable)
+            new = self.shared.read_revision(run.revision)
+            if run.outcome.result in FAILURES:
+                if self._shares_fault(old, new, values):
+                    return run.outcome
+            elif run.outcome.result is not Result.SKIPPED and self._is_ours(new, values, later_fields):
+                if run.outcome.result is Result.PASSED:
+                    return self._check_replicas(run, values)
+                if not self._is_ours(old, values, later_fields):  # else it is trying something else
+                    return run.outcome
         return None
 
-    def _judge_by_commits(self) -> Outcome:
-        waiting = None
-        is_retried = False
-        for attempt, outcome in _judge_attempts(self._attempts):
-            is_shared = self._find_shared_commit(attempt.revision, attempt.first) is not None
-            if not is_shared and not self._list_brought(attempt):
-                continue
-            is_covered = self._covers_change(attempt.revision)
-            if outcome.result is Result.PASSED and is_covered:
-                return self._judge_pass(attempt.revision)
-            if outcome.result in FAILURES and not is_retried and self._is_same_change(attempt):
-                return outcome
-            if attempt.after is None and is_covered and self._is_same_change(attempt):
-                is_retried = True
-            if waiting is None and is_shared and outcome.description:
-                is_stuck = outcome.result is Result.REJECTED
-                waiting = Outcome(Result.PENDING, outcome.description, is_stuck=is_stuck)
-        if (stable := next(filter(self._covers_change, self._list_stables()), None)) is not None:
-            return self._judge_pass(stable)
-        return waiting or self._judge_unstarted()
-
-    @cached_property
-    def _attempts(self) -> list[AttemptRecord]:
-        return list(self.other.attempts_since(self.change.commits[0], 1))
-
-    def _list_stables(self) -> list[str]:
-        """Return the stable revisions since our commit, unless a rollback puts them in doubt."""
-        rollbacks = list(filter(_is_rollback, self._attempts))
-        if self.other.state is None or any(attempt.after is None for attempt in rollbacks):
-            return []
-        former = (
-            attempt.first.stable
-            for attempt in self._attempts
-            if self.other.pipeline.is_ancestor(self.change.commits[0], attempt.first.accepted.commit)
+    def _is_ours(
+        self, found: FieldValues | None, values: Mapping[Field, Value], later_fields: Iterable[Field]
+    ) -> bool:
+        """Return whether a revision has the values, and no later change, which may be what lets it pass."""
+        asked = self.shared.asked or {}
+        return (
+            found is not None
+            and _has_values(found, values)
+            and all(found.get(own) in (asked.get(own), self.change.values.get(own)) for own in later_fields)
         )
-        return [self.other.state.stable, *(() if rollbacks else former)]
 
-    def _read_revision(self, name: str) -> FieldValues | None:
-        if name not in self._values:
-            revision = self.other.revision(name)
-            values = self.other.read_values(revision) if revision is not None else None
-            self._values[name] = values and align_names(values, self.change.values)
-        return self._values[name]
-
-    def _read_commit(self, commit: str) -> FieldValues | None:
-        if commit not in self._values:
-            values = self.other.values_at(commit)
-            self._values[commit] = values and align_names(values, self.change.values)
-        return self._values[commit]
-
-    def _list_brought(self, attempt: AttemptRecord) -> set[Field]:
-        """Return our changed fields that an attempt has changed to the same values."""
-        old, new = self._read_revision(attempt.first.stable), self._read_revision(attempt.revision)
+    def _shares_fault(
+        self, old: FieldValues | None, new: FieldValues | None, values: Mapping[Field, Value]
+    ) -> bool:
+        """Return whether a failed run brought one of the values, and we replace none of its others."""
         if old is None or new is None:
-            return set()
-        change = self.change
-        return {own for own in change.fields if old.get(own) != new.get(own) == change.values.get(own)}
-
-    def _find_shared_commit(self, name: str, state: State | None = None) -> str | None:
-        """Return a commit that asks for both revisions. `state` says when the other one was offered."""
-        if name in self._shared_commits:
-            return self._shared_commits[name]
-        change, other = self.change, self.other
-        found = None
-        if (revision := other.revision(name)) is not None:
-            found = next((commit for commit in change.commits if other.asks_for(commit, revision)), None)
-            seen_at = find_origin(state, revision).head if state is not None else revision.commit
-            if found is None and change.workload.pipeline.is_ancestor(change.commits[0], seen_at):
-                is_shared = change.workload.asks_for(seen_at, change.revision)
-                found = seen_at if is_shared and other.asks_for(seen_at, revision) else None
-        self._shared_commits[name] = found
-        return found
-
-    def _covers_change(self, name: str) -> bool:
-        """Return whether a revision corresponds, and not because only its side was edited again."""
-        commit = self._find_shared_commit(name)
-        if commit is None:
             return False
-        then, now = self._read_commit(self.change.commits[0]), self._read_commit(commit)
-        if then is None or now is None:
-            return True
-        return all(now.get(own) in (then.get(own), self.change.values.get(own)) for own in self.change.fields)
+        brought = compare_fields(old, new)
+        ours = self.shared.translation.values
+        return any(own in brought and new.get(own) == value for own, value in values.items()) and all(
+            ours.get(own, new.get(own)) == new.get(own) for own in brought
+        )
 
-    def _is_same_change(self, attempt: AttemptRecord) -> bool:
-        """Return whether an attempt brought our change, and not only one of its own."""
-        old, new = self._read_revision(attempt.first.stable), self._read_revision(attempt.revision)
-        if old is None or new is None or self._list_brought(attempt):
-            return True
-        theirs = {each.path for each in compare_fields(old, new)}
-        ours = {each.path for each in self.change.fields}
-        may_overlap = not theirs or not ours or not theirs.isdisjoint(ours)
-        return may_overlap and not self._covers_change(attempt.first.stable)
-
-    def _judge_unstarted(self) -> Outcome:
-        change, state = self.change, self.other.state
+    def _judge_unstarted(self, values: Mapping[Field, Value]) -> Outcome:
+        change = self.change
+        state = self.other.state
         if change.is_newest and self.other.key in self.other.pipeline.source.refused:
             return Outcome(Result.PENDING, "has a spec that is refused")
-        if state is not None and self._find_shared_commit(state.stable) and state.offered is None:
+        if state is None:
+            return Outcome(Result.PENDING, "is not published yet")
+        queued = (self.shared.read_revision(entry.revision) for entry in state.queued)
+        if any(self._is_ours(found, values, change.later_fields) for found in (self.shared.newest, *queued)):
+            return Outcome(Result.PENDING, _NOT_STARTED)
+        if change.is_newest:
             return Outcome(Result.PENDING, "has dropped this change", is_stuck=True)
-        has_seen = state is not None and self.other.pipeline.is_ancestor(
-            change.commits[0], state.accepted.commit
-        )
-        if state is None or change.is_newest or not has_seen:
-            return Outcome(Result.PENDING, _NOT_STARTED)
-        if any(self._find_shared_commit(entry.revision, state) for entry in state.queued):
-            return Outcome(Result.PENDING, _NOT_STARTED)
         return Outcome(Result.SKIPPED, "has skipped this change")
 
-    def _judge_pass(self, name: str) -> Outcome:
-        """Check that pods have run the change."""
-        change = self.change
-        commit = self._find_shared_commit(name) or ""
-        completed = (each for each in self._attempts if each.revision == name and _is_complete(each))
-        if untested := self._check_replicas(next(completed, None) or self.other.spec_at(commit)):
-            return untested
-        before, after = self._read_commit(change.stable.commit), self._read_commit(commit)
-        if before is None or after is None:
-            return Outcome(Result.PASSED)
-        unchanged = change.fields - compare_fields(before, after)
-        missing = {own for own in unchanged if after.get(own) != change.values.get(own)}
-        if overridden := self._select_shared_edits(missing):
-            names = first_few(sorted({own.path[-1] for own in overridden if own.path}))
-            description = f"overrides or lacks the changed {names}, so this change has not run there"
-            return Outcome(Result.PASSED, description, is_untested=True)
-        return Outcome(Result.PASSED, has_run=bool(change.fields) and not missing)
-
-    def _check_replicas(self, run: AttemptRecord | Spec | None) -> Outcome | None:
+    def _check_replicas(self, run: _Run, values: Iterable[Field]) -> Outcome:
         """Object to changed components that have pods here, but had none in that run and have none there."""
-        change, other = self.change, self.other
-        if run is None or other.state is None:
-            return None
-        controls = run.controls if isinstance(run, Spec) else run.last.accepted.controls
+        change = self.change
+        fields = change.fields.intersection(values)
         own = list_counts(change.workload.kind, change.state.accepted.controls)
-        theirs = [list_counts(other.kind, each) for each in (controls, other.state.accepted.controls)]
-        idle = [
+        states = (run.state, self.other.state or run.state)
+        theirs = [list_counts(self.other.kind, state.accepted.controls) for state in states]
+        idle = {
             name
-            for name in sorted(changed_components(other.kind, change.stable.text, change.revision.text))
+            for name in {changed.component for changed in fields} - {""}
             if 0 not in (own.get(name), own.get(WHOLE))
             and all(0 in (counts.get(name), counts.get(WHOLE)) for counts in theirs)
-        ]
-        description = f"has no replicas of {first_few(idle)}, so this change has not run there"
-        return Outcome(Result.PASSED, description, is_untested=True) if idle else None
+        }
+        # Where both only begin, the workload may be running here already, and has no other revision.
+        if not idle or (change.is_first and run.revision == run.stable and not run.state.stables):
+            return Outcome(Result.PASSED, tested=fields)
+        untested = {changed for changed in fields if changed.component in idle}
+        description = f"has no replicas of {first_few(sorted(idle))}, so this change has not run there"
+        return replace(_untested(description, untested), tested=fields - untested)
 
-    def _select_shared_edits(self, fields: set[Field]) -> set[Field]:
-        """Return the fields whose last commit edited only files that both pipelines read."""
-        workload, other = self.change.workload, self.other.pipeline
-        own, repository = workload.pipeline, workload.pipeline.repository
-        commit = self.change.commits[:2][-1]
-        unknown, shared = set(fields), set()
-        for _ in range(_MAX_COMMITS):
-            is_new = bool(unknown) and not own.is_ancestor(commit, self.change.stable.commit)
-            parents = repository.info(commit).parents if is_new and own.contains(commit) else ()
-            old, new = map(workload.values_at, (parents[0], commit)) if parents else (None, None)
-            if old is None or new is None:
-                break
-            if (edited := unknown & compare_fields(old, new)) and other.contains(commit):
-                own_files = own.list_inputs(commit) - other.list_inputs(commit)
-                if all(
-                    repository.tree(commit, path) == repository.tree(parents[0], path) for path in own_files
-                ):
-                    shared |= edited
-            commit, unknown = parents[0], unknown - edited
-        return shared
+    def _list_runs(self, attempts: Iterable[AttemptRecord]) -> Iterator[_Run]:
+        """Judge the attempts, newest first. A revision that a later rollback has undone has failed."""
+        current = self.other.state
+        if current is None:
+            return
+        oldest = current
+        returned_to = ""
+        for attempt in attempts:
+            oldest = attempt.first
+            if _is_complete(attempt) and attempt.revision == returned_to:
+                returned_to = ""
+            outcome = _judge_attempt(attempt, current, is_undone=bool(returned_to))
+            yield _Run(attempt.revision, attempt.first.stable, outcome, attempt.last)
+            if _is_rollback(attempt):
+                returned_to = returned_to or attempt.revision
+        if returned_to in ("", oldest.stable) and current.veto_of(oldest.stable) is None:
+            yield _Run(oldest.stable, oldest.stable, Outcome(Result.PASSED), oldest)
+
+
+def judge_veto(veto: Veto) -> Outcome:
+    cause = f" ({veto.reason})" if veto.reason else ""
+    return Outcome(Result.REJECTED, f"{veto.outcome}{cause}", veto=veto)
+
+
+def _has_values(found: FieldValues | None, values: Mapping[Field, Value]) -> bool:
+    return found is not None and all(found.get(own) == value for own, value in values.items())
+
+
+def _untested(description: str, fields: Iterable[Field]) -> Outcome:
+    return Outcome(Result.PASSED, description, is_untested=True, untested=frozenset(fields))
 
 
 def _is_complete(attempt: AttemptRecord) -> bool:
@@ -293,31 +228,29 @@ def _is_rollback(attempt: AttemptRecord) -> bool:
     return is_effective and (attempt.revision in attempt.first.stables or attempt.first.held is not None)
 
 
-def _judge_attempts(attempts: Iterable[AttemptRecord]) -> Iterator[tuple[AttemptRecord, Outcome]]:
-    """Judge the attempts that are no rollbacks, newest first. One that a rollback has undone has failed."""
-    returned_to = ""
-    for attempt in attempts:
-        if _is_rollback(attempt):
-            returned_to = returned_to or attempt.revision
-            continue
-        if _is_complete(attempt) and attempt.revision == returned_to:
-            returned_to = ""
-        is_undone = bool(returned_to) and _is_complete(attempt)
-        yield attempt, Outcome(Result.REJECTED, "was rolled back") if is_undone else _judge_attempt(attempt)
-
-
-def _judge_attempt(attempt: AttemptRecord) -> Outcome:
-    state, after = attempt.last, attempt.after
-    if (rejection := attempt.rejection) is not None:
+def _judge_attempt(attempt: AttemptRecord, current: State, *, is_undone: bool) -> Outcome:
+    state = attempt.last
+    after = attempt.after
+    veto = current.veto_of(attempt.revision)
+    if veto is not None and state.attempt <= veto.attempt:
+        return judge_veto(veto)
+    if is_undone and _is_complete(attempt):
+        return Outcome(Result.REJECTED, "was rolled back")
+    if (rejection := attempt.rejection) is not None and attempt.revision not in state.stables:
         has_failed = rejection.why == "failed"
+        if not has_failed and (after or state).veto_of(attempt.revision) is not None:
+            return Outcome(Result.SKIPPED)  # a person has lifted the veto
         cause = single_line(_describe_failure(rejection) if has_failed else attempt.reason)
         verb = "failed" if has_failed else "was aborted"
         return Outcome(Result.REJECTED, f"{verb} ({cause})" if cause else verb)
+    # Before 0.6.0, a `rollback` during a rollout recorded no veto.
+    is_taken_back = after is not None and after.held is not None and not after.vetoes
+    awaits_person = state.candidate != attempt.revision and state.vetoedOffer is not None
     rows = (
         (_is_complete(attempt), Result.PASSED, ""),
-        (after is not None and after.held is not None, Result.REJECTED, "was rolled back"),
+        (is_taken_back, Result.REJECTED, "was rolled back"),
         (attempt.is_postponed, Result.PENDING, "waits for room"),
-        (after is not None, Result.SKIPPED, ""),
+        (after is not None or awaits_person, Result.SKIPPED, ""),
         (state.has_failed_check, Result.FAILING, "has failed a check"),
         (state.is_declined, Result.PENDING, "was declined"),
         (state.candidate != attempt.revision, Result.PENDING, _NOT_STARTED),

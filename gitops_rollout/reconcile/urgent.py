@@ -8,6 +8,7 @@ next full pass plans those workloads again.
 
 import re
 from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
@@ -16,6 +17,8 @@ from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
+from gitops_rollout.errors import RolloutError
+from gitops_rollout.git.transport import limit_timeouts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.commit_message import CommitOrigin
 from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
@@ -42,6 +45,8 @@ from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of
 
 MAX_CANARIES = 20
 """How many running rollouts one urgent pass checks for failure. Aborts in progress are always planned."""
+_SOURCE_SECONDS = 2
+"""The longest time for which a silent source delays an abort."""
 _HAS_CANDIDATE, _HAS_OFFER = (
     re.compile(rb"(?m)^  %b: (?!null$)" % key) for key in (b"candidate", b"offered")
 )
@@ -72,7 +77,25 @@ class UrgentPass:
         """
         listed = [listed_refs] if listed_refs else []
         list_refs = partial(self.reconciler.output.refs, self._branch, GATE_REF_PATTERN)
-        return retry_lost_races(lambda: self._attempt(listed.pop() if listed else list_refs(), now))
+        urgent = self
+        if any(command.kind is CommandKind.ABORT for command in self.reconciler.commands.values()):
+            with ThreadPoolExecutor(1) as pool:
+                dating = pool.submit(self._with_source_head)
+                listed = listed or [list_refs()]
+                urgent = dating.result()
+        return retry_lost_races(lambda: urgent._attempt(listed.pop() if listed else list_refs(), now))
+
+    def _with_source_head(self) -> "UrgentPass":
+        """Tell the commands which commits came before them, if the source answers at once."""
+        reconciler = self.reconciler
+        ref = f"refs/heads/{reconciler.pipeline.source.branch}"
+        try:
+            with limit_timeouts(_SOURCE_SECONDS):
+                head = reconciler.source.refs(ref).get(ref, "")
+        except (RolloutError, OSError):
+            return self
+        commands = {key: replace(command, source_head=head) for key, command in reconciler.commands.items()}
+        return replace(self, reconciler=replace(reconciler, commands=commands))
 
     @property
     def _branch(self) -> str:

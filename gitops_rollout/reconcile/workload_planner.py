@@ -75,8 +75,8 @@ class WorkloadPlanner:
             applies_to_cluster=self.pipeline.apply,
             _stops_other_model=lambda: snapshot._parks_workload,
         )
-        if snapshot.change_search is not None:
-            inputs = replace(inputs, search_change=snapshot.change_search.find)
+        if (search := snapshot.change_search) is not None:
+            inputs = replace(inputs, search_change=search.find, compare_commits=search.is_later)
         if queue_reason:
             hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
             inputs = inputs.with_holds(hold)

@@ -74,10 +74,7 @@ class WorkloadReport(Progress):
 
     @property
     def can_abort(self) -> bool:
-        state = self.state
-        if state is None or state.withdraw is not None:
-            return False
-        return state.offered is not None or state.is_superseded or state.is_postponed
+        return self.state is not None and self.state.withdraw is None and self.state.has_rollout_to_stop
 
     @property
     def awaits_counts(self) -> bool:

@@ -48,7 +48,12 @@ _HOLD_OWNERS = {
     HoldKind.ROOM: "the cluster's operator",
 }
 """The person or system that can end each kind of hold."""
-_HOLDS_WITH_SEPARATE_REMEDY = (HoldKind.FREEZE, HoldKind.DRY_RUN_REFUSED, HoldKind.ENVIRONMENT)
+_HOLDS_WITH_SEPARATE_REMEDY = (
+    HoldKind.FREEZE,
+    HoldKind.DRY_RUN_REFUSED,
+    HoldKind.ENVIRONMENT,
+    HoldKind.REJECTED,
+)
 """The messages of these holds name only the cause, so the status shows their remedy as well."""
 _OPT_OUT_HELD = Display(
     "no RevisionRollout names it, but it cannot opt out yet; {stable} stays",
@@ -137,11 +142,8 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[Reason, s
     if tense is Tense.IS and (report.change_summary or report.removed):
         change = report.shown_change or "remove it"
         return Reason.PASS_DUE, DISPLAYS[Reason.PASS_DUE].message.format(change=change)
-    if state is None and report.removed and not report.problems:
-        return Reason.GONE, DISPLAYS[Reason.GONE].message
     if state is None:
-        why = "its spec is refused, so it is not published" if report.problems else "it was never accepted"
-        return Reason.REFUSED, why
+        return _explain_unpublished(report)
     reason = _published_reason(report, state)
     is_new = report.change_summary and report.previous_state is None
     if tense is Tense.WOULD and reason == Reason.STABLE and is_new:
@@ -150,6 +152,16 @@ def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[Reason, s
     return reason, _message_for_reason(reason, report, state) + diversion + _describe_deferred_hold(
         report, state
     )
+
+
+def _explain_unpublished(report: WorkloadReport) -> tuple[Reason, str]:
+    if report.problems:
+        return Reason.REFUSED, "its spec is refused, so it is not published"
+    if report.removed:
+        return Reason.GONE, DISPLAYS[Reason.GONE].message
+    if report.hold is not None:
+        return Reason.CLOSED, f"its first publication waits: {report.hold}"
+    return Reason.REFUSED, "it was never accepted"
 
 
 def _published_reason(report: WorkloadReport, state: State) -> Reason:

@@ -7,15 +7,21 @@ values the overlays add.
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from gitops_rollout.api.config_maps import ConfigMapVersion
 from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.text.markdown import code_span
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.kinds.revision.references import find_config_maps, find_readable_keys, rename_config_maps
 from gitops_rollout.revision.record import Revision
 
 _FLAG = re.compile(r"(--?[A-Za-z][\w.-]*)(?:=(.*))?")
+_PLAIN_NAME = re.compile(r"-{0,2}[A-Za-z][\w-]{0,59}", re.ASCII)
 
 
 class Field(NamedTuple):
@@ -25,6 +31,10 @@ class Field(NamedTuple):
 
     def below(self, name: str) -> "Field":
         return self._replace(path=(*self.path, name))
+
+    @property
+    def is_image(self) -> bool:
+        return self.path[-1:] == ("image",)
 
 
 FieldValues = Mapping[Field, tuple[Json, ...]]
@@ -43,6 +53,29 @@ def read_fields(kind: Kind, text: Object, config_maps: Iterable[ConfigMapVersion
     return {field: tuple(found) for field, found in values.items()}
 
 
+def read_revision(
+    kind: Kind, key: WorkloadKey, revision: Revision | Spec, assumed: Iterable[ConfigMapVersion] = ()
+) -> FieldValues:
+    """Read a revision as the source spells it, with the keys of its ConfigMaps that pods can read.
+
+    A revision records a ConfigMap only once that has changed. Until then, its content comes from `assumed`.
+    """
+    plain_names = {version.copy_name: version.name for version in revision.config_maps}
+    text = rename_config_maps(revision.text, key.namespace, plain_names)
+    versions = {version.name: version for version in (*assumed, *revision.config_maps)}
+    readable = []
+    for name in sorted(versions.keys() & find_config_maps(text, key.namespace).keys()):
+        keys = find_readable_keys(text, key.namespace, name)
+        readable.append(replace(versions[name], content=versions[name].content.only(keys)))
+    return read_fields(kind, text, readable)
+
+
+def describe_fields(fields: Iterable[Field]) -> str:
+    """Name fields by the last part of their path, in a form that is safe in Markdown."""
+    names = sorted({field.path[-1] if field.path else field.component for field in fields})
+    return first_few([name if _PLAIN_NAME.fullmatch(name) else code_span(name, 60) for name in names])
+
+
 def compare_fields(old: FieldValues, new: FieldValues) -> frozenset[Field]:
     return frozenset(field for field in old.keys() | new.keys() if old.get(field) != new.get(field))
 
@@ -55,17 +88,22 @@ def undoes(kind: Kind, stable: Revision, changed: Revision, newest: Revision) ->
 
 def align_names(values: FieldValues, like: FieldValues) -> FieldValues:
     """Rename components and containers to those of another workload, as a chart may name them by release."""
-    components = _pair_names((field.component for field in values), (field.component for field in like))
-    values = {field._replace(component=components[field.component]): found for field, found in values.items()}
+    return {name: values[field] for field, name in pair_fields(values, like).items()}
+
+
+def pair_fields(fields: Collection[Field], like: Collection[Field]) -> dict[Field, Field]:
+    """Map each field to its name in another workload, which has the fields `like`."""
+    components = _pair_names((field.component for field in fields), (field.component for field in like))
     containers = {
         component: _pair_names(
-            *((field.container for field in side if field.component == component) for side in (values, like))
+            (field.container for field in fields if field.component == component),
+            (field.container for field in like if field.component == paired),
         )
-        for component in components.values()
+        for component, paired in components.items()
     }
     return {
-        field._replace(container=containers[field.component][field.container]): found
-        for field, found in values.items()
+        field: Field(components[field.component], containers[field.component][field.container], field.path)
+        for field in fields
     }
 
 

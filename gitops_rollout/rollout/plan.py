@@ -49,7 +49,7 @@ from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manu
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
 from gitops_rollout.rollout.phases.output_branch.orphans import retire_orphans
 from gitops_rollout.rollout.phases.settle import update_capacity_and_pools, with_accepted_strategy
-from gitops_rollout.rollout.phases.source_spec import config_maps, replica_ownership
+from gitops_rollout.rollout.phases.source_spec import config_maps, replica_ownership, succession
 from gitops_rollout.rollout.phases.source_spec.respelling import Respelling, detect_respelling
 from gitops_rollout.rollout.phases.source_spec.spec_changes import resume_candidate, track_deletion
 from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
@@ -86,6 +86,7 @@ PHASES: tuple[Phase, ...] = (
     track_deletion,  # start or cancel the workload's deletion
     resume_candidate,  # go on with a candidate that has loaded before its successor was approved
     sync_with_source,  # adopt the source's policy, revision and replicas; move traffic and pods
+    succession.record_clearance,  # ask for a merge if the offered revision has rejected values
     update_waking,  # leave stable at zero replicas if a scale-up comes with a new revision
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
     record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
@@ -335,7 +336,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
     """Explain why a `rollback --now` would not publish its target in this pass, by planning it. Else ""."""
     if inputs.command is None or not rollback.is_immediate(inputs.command):
         return ""
-    target, planned = rollback.find_target(builder, inputs.command.revision, inputs), plan(inputs, published)
+    target, planned = rollback.find_target(builder, inputs.command.revision), plan(inputs, published)
     if target is None or rollback.is_published(planned.state, target.id):
         return ""
     candidate = planned.state.candidate

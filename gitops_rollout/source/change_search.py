@@ -62,6 +62,11 @@ class ChangeSearch:
         commit, merge = self._search(key, Aspect.REVISION)
         return merge or commit
 
+    def is_later(self, commit: str, head: str) -> bool:
+        """Return whether a known commit is missing from the history of `head`, an earlier head."""
+        has = self.repository.has
+        return has(commit) and not (has(head) and self._is_ancestor(commit, head))
+
     def author_of(self, commit: str) -> str:
         """Return the author of a commit that `find` returned; on a hydrated branch, of its dry commit."""
         source = self._source_at(commit)

@@ -218,6 +218,16 @@ def resized(world: World) -> None:
     world.settle()
 
 
+def vetoed(world: World) -> None:
+    """Offer a later commit that still has an aborted image."""
+    aborted(world)
+    merged(world, "complete")
+    world.commit(
+        {"specs/chat.yaml": serving(image="engine:2", policy="steps") + "            args: [--fix]\n"}
+    )
+    world.settle()
+
+
 SCENARIOS: Mapping[str, Callable[[World], None]] = {
     scenario.__name__: scenario
     for scenario in (
@@ -247,5 +257,6 @@ SCENARIOS: Mapping[str, Callable[[World], None]] = {
         draining,
         behind_services,
         resized,
+        vetoed,
     )
 }

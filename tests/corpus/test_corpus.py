@@ -42,6 +42,7 @@ REMAINING_GATES = {
     "stable": [],
     "taken_over": ["100pct", "complete"],
     "unprotected": ["unprotected"],
+    "vetoed": ["1", "50pct", "100pct", "complete"],
     "with_baseline": ["1", "50pct", "100pct", "complete"],
     "with_others": ["50pct", "100pct", "complete"],
 }

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.programs import program
 from tests.reconcile.support.fleet import PAIR, PATCH, REGIONS, Fleet, two_roles, with_args
@@ -84,6 +84,8 @@ def test_a_correction_for_staging_alone_does_not_release_what_failed_there(start
     assert fleet.hold("eu") == ABORTED.format("staging")
 
     pass_staging(fleet, 2, "staging", edit=with_args("--fix"))
+    assert fleet.hold("eu") == ABORTED.format("staging")
+    fleet.poll("staging", Command.RETRY)
     assert fleet.step("eu")
 
 
@@ -127,17 +129,19 @@ def test_commits_for_each_cluster_are_related_by_their_values(start):
     fleet.poll_all()
 
     fleet.commit(2, "us")
-    assert fleet.hold("us") == ABORTED.format("eu")
+    (doubt,) = fleet.poll("us").doubts
+    assert "which was aborted in eu" in doubt.message
     fleet.commit(3, "us")
     assert fleet.hold("us") == ABORTED.format("staging")
 
 
-def test_a_change_behind_a_failed_experiment_shows_the_override(start):
+def test_a_change_for_one_cluster_does_not_wait_for_a_failed_experiment(start):
     fleet = start()
     fleet.commit(2, "staging")
     fail(fleet, "staging")
     fleet.commit(1, "eu", edit=with_args("--eu"))
-    assert "--override" in str(status_of(fleet.poll("eu")).waiting)
+    gate = fleet.poll("eu").gate_branch
+    assert "--eu has run nowhere else" in gitrepo.git(fleet.world.output, "log", "-1", "--format=%B", gate)
 
 
 @pytest.mark.parametrize("write", [with_flags, with_variables, with_config_map, two_roles])

@@ -289,7 +289,10 @@ def test_rollback_undoes_the_last_rollout_while_a_newer_revision_waits_for_stagi
     fleet.poll_all()
     fleet.poll("eu", Command(CommandKind.ROLLBACK, immediate=True))
     fleet.finish("eu")
-    assert fleet.versions("eu") == (1, None, None)
+    assert fleet.versions("eu") == (1, None, 3)
+    fleet.finish("staging")
+    fleet.finish("eu")
+    assert fleet.versions("eu") == (3, None, None)
 
 
 def test_a_retry_lifts_the_hold(start):

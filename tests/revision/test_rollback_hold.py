@@ -97,8 +97,14 @@ def test_rollback_to_an_unknown_revision_lists_the_known_ones() -> None:
 
 
 def test_rollback_to_stable_is_refused_when_idle() -> None:
-    stage = held()
+    stage = set_source(held(), A)
     assert "stable" in stage.refusal(rollback_to(stage, A))
+
+
+def test_repeating_a_finished_rollback_changes_nothing() -> None:
+    stage = held()
+    assert stage.refusal(rollback_to(stage, A)) == ""
+    assert not stage.wrote(stage.run_pass(rollback_to(stage, A)))
 
 
 @pytest.mark.parametrize("stage", [rolling(), rolling("1")])

@@ -10,6 +10,7 @@ call `RolloutStrategy`.
 
 - Gates without a merge: `unattended` has the rule for all of them. `promotion` finds those that `promote`
   covers, and `cleanup` takes those that only remove unused objects.
+- Rejected changes: `vetoes` keeps their values out after an abort or a rollback.
 - Waits: `soak_demand` decides how long a step soaks, and `startup_deadlines` extends timeouts for slow
   starts. `postponement` holds a rollout that got no room.
 - Stable has no pods: `fix_forward` lets a newer revision replace the candidate, and `waking` starts only the

@@ -4,6 +4,7 @@ Only changes that are safe without the history are made: scaling down, and rolli
 No scale-up is accepted and nothing is pruned. Normal planning resumes once the history is readable again.
 """
 
+from gitops_rollout.rollout.phases import vetoes
 from gitops_rollout.rollout.phases.commands import dispatch
 from gitops_rollout.rollout.phases.observation.router_updates import apply_safe_router_change
 from gitops_rollout.rollout.phases.output_branch.candidate_edits import handle_candidate_edits
@@ -57,6 +58,7 @@ def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_k
     """Start a rollback if the user aborts or the source has returned to stable."""
     builder = dispatch.mark_forced(inputs, builder)
     if inputs.command is not None:
+        builder = vetoes.record_abort(inputs, builder)
         builder = builder.with_postponement(steps=(), once=False)  # only a merge may resume it
     if builder.state.is_superseded and inputs.command is not None:  # only `abort` is accepted
         return builder.with_state(superseded=None)

@@ -164,7 +164,7 @@ def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     promoted = _find_override(inputs, builder, gate)
     if clearance.hold is None or (promoted is not None and promoted.override and not clearance.is_rejected):
         return None
-    if not clearance.needs_decision:
+    if not clearance.needs_decision or clearance.hold.remedy:
         return clearance.hold
     steps = {step.name for step in gates.rollout_steps(inputs.kind, builder.state)}
     command = (

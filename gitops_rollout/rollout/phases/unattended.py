@@ -23,6 +23,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED
 from gitops_rollout.rollout.phases import promotion
+from gitops_rollout.rollout.phases.vetoes import VALUES_REJECTED
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -62,7 +63,13 @@ _CLIENTS_AFFECTED = Problem(
     message="this revision may break clients, so only a person starts it: merge its gate to accept the "
     "changes that it lists",
 )
+_ROLLBACK_RUNNING = Problem(
+    code="ROLLBACK_RUNNING",
+    message="the rollback's pods are loading, and this revision follows them: merge its gate only if it will "
+    "serve sooner. If it fails, the revision that was rolled back returns",
+)
 _OBJECTIONS = {
+    ApprovalLoss.ROLLBACK_RUNNING: _ROLLBACK_RUNNING,
     ApprovalLoss.ANSWERS_CHANGED: _ANSWERS_CHANGED,
     ApprovalLoss.CLIENTS_AFFECTED: _CLIENTS_AFFECTED,
     ApprovalLoss.COMMITS_LOST: _COMMITS_LOST,
@@ -118,12 +125,22 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
     if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
     loss = builder.approvals.loss if promotion.is_rollout_gate(gate) else None
-    objection = inputs.desired.objection if loss is None else _OBJECTIONS[loss]
+    objection = inputs.desired.objection if loss is None else _describe_loss(state, loss)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:
         return UnattendedDecision(objection=objection)
     may_wait = authorities and not rounds.finishes_round(inputs.kind, state, gate)
     return UnattendedDecision(authorities, _find_unaccepted_input(inputs, builder) if may_wait else None)
+
+
+def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
+    if loss is not ApprovalLoss.VETOED or state.vetoedOffer is None:
+        return _OBJECTIONS[loss]
+    message = (
+        f"this revision still has {state.vetoedOffer.cause}. Only a person starts it: merge its gate if it "
+        "fixes that fault"
+    )
+    return Problem(code=VALUES_REJECTED, message=message)
 
 
 def _find_cleanup_harm(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Problem | None:

@@ -11,6 +11,7 @@ from typing import Protocol
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.veto import VetoedOffer
 
 TRAFFIC_SUFFIX = "-traffic"
 """The suffix of gates that move traffic: `tenth-traffic`, `attach-traffic`, `stable-traffic`."""
@@ -95,6 +96,12 @@ class _State(Protocol):
     def brokenStable(self) -> bool: ...  # noqa: N802
     @property
     def runs_without_stable(self) -> bool: ...
+    @property
+    def vetoedOffer(self) -> VetoedOffer | None: ...  # noqa: N802
+    @property
+    def stables(self) -> tuple[str, ...]: ...
+    @property
+    def is_replacing_load(self) -> bool: ...
 
 
 class ApprovalLoss(Enum):
@@ -107,6 +114,9 @@ class ApprovalLoss(Enum):
     """Nobody who approved it knew that stored indexes must be rebuilt."""
     CLIENTS_AFFECTED = auto()
     ANSWERS_CHANGED = auto()
+    VETOED = auto()
+    ROLLBACK_RUNNING = auto()
+    """It would replace a restored revision that is loading. Only a person knows whether that saves time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,7 +175,7 @@ class Approvals:
     @property
     def loss(self) -> ApprovalLoss | None:
         if self.state.rewound != self.state.attempt:
-            return ApprovalLoss.CLIENTS_AFFECTED if self._awaits_consent else None
+            return self._missing_consent
         if self.state.changedVectors == self.state.attempt:
             return ApprovalLoss.VECTORS_CHANGED
         if self.has_changed_answers and not self.state.runs_without_stable:
@@ -174,9 +184,15 @@ class Approvals:
         return ApprovalLoss.OUTAGE if record and record.causedOutage else ApprovalLoss.COMMITS_LOST
 
     @property
-    def _awaits_consent(self) -> bool:
+    def _missing_consent(self) -> ApprovalLoss | None:
+        """Return why only a person may start the offered revision."""
         state = self.state
-        if state.offered in (None, state.candidate) or state.affectsClients != state.offered:
-            return False
         has_started = state.postponed is not None and state.postponed.revision == state.offered
-        return not has_started and not state.brokenStable and self.promotion is None
+        if state.offered in (None, state.candidate) or has_started or self.promotion is not None:
+            return None
+        if state.vetoedOffer is not None and state.vetoedOffer.revision == state.offered:
+            return ApprovalLoss.VETOED
+        if state.affectsClients == state.offered and not state.brokenStable:
+            return ApprovalLoss.CLIENTS_AFFECTED
+        is_restoring = state.is_replacing_load and state.candidate in state.stables
+        return ApprovalLoss.ROLLBACK_RUNNING if is_restoring else None

@@ -132,6 +132,7 @@ class PlanBuilder:
             changedVectors=None,
             changedAnswers=self.state.changedAnswers if keeps_answers else None,
             affectsClients=None,
+            vetoedOffer=None,
             waking=None,
             earlyTraffic={},
             brokenStable=False,
@@ -190,5 +191,5 @@ class PlanBuilder:
 def end_attempt(builder: PlanBuilder) -> PlanBuilder:
     """Stop offering the revision. This ends its attempt and invalidates all of its approvals."""
     builder = builder.revoke_approvals().with_state(offered=None, attempt=builder.state.attempt + 1)
-    builder = builder.with_state(lostStable=False, hungStable={})
+    builder = builder.with_state(lostStable=False, hungStable={}, vetoedOffer=None)
     return replace(builder.with_published(step=None, diverted=0), approved=None)

@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
+from gitops_rollout.rollout.state.veto import Veto, VetoedOffer
 
 
 class StateChanges(TypedDict, total=False):
@@ -68,6 +69,8 @@ class StateChanges(TypedDict, total=False):
     hungStable: dict[str, int]
     kept: tuple[KeptField, ...]
     queued: tuple[model.Origin, ...]
+    vetoes: tuple[Veto, ...]
+    vetoedOffer: VetoedOffer | None
 
 
 class PublishedChanges(TypedDict, total=False):

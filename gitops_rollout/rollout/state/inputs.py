@@ -87,6 +87,8 @@ class Command:
     """Whether an abort moves all traffic as soon as stable has a ready replica, even if that overloads it."""
     _may_wait: bool = False
     """Whether an abort may be only recorded, because the caller waits for a service that sees the cluster."""
+    source_head: str = ""
+    """For an abort, whose pass reads no source: the head of the source's branch, if that is known."""
 
     DECLINE: ClassVar["Command"]
     ABORT: ClassVar["Command"]
@@ -296,6 +298,8 @@ class PlanInput:
     """The probes that are still running during a downtime, and whose first answers were sound."""
     _stops_other_model: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Returns whether this pass scales another workload to zero. It reads all specs, so it is lazy."""
+    compare_commits: Callable[[str, str], bool] | None = field(default=None, compare=False)
+    """Answers `is_later_commit` from the source's history. Without it, any other commit counts as later."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:
@@ -304,6 +308,12 @@ class PlanInput:
     def find_change(self) -> str:
         """Return the commit that made the source's revision; empty if it is unknown."""
         return self.search_change(self.key) if self.search_change is not None else self.source_commit
+
+    def is_later_commit(self, commit: str, head: str) -> bool:
+        """Return whether a source commit is known to have reached the branch after `head`."""
+        if not commit or not head or commit == head:
+            return False
+        return self.compare_commits is None or self.compare_commits(commit, head)
 
     def with_holds(self, *holds: Hold) -> "PlanInput":
         return replace(self, desired=replace(self.desired, holds=(*self.desired.holds, *holds)))

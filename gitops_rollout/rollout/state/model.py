@@ -35,6 +35,7 @@ from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.rollout.state.time_limits import TimeLimits
+from gitops_rollout.rollout.state.veto import Veto, VetoedOffer
 from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.traffic.pools import Pool
 
@@ -279,10 +280,13 @@ class Rejected:
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """The target of a `rollback` command. It overrides the source while that has the digest `insteadOf`."""
+    """The target of a `rollback` command, which overrides the source. `started_rollback` says how long."""
 
     revision: str
     insteadOf: str  # noqa: N815  # a key of the rollout file
+    """The digest of the source's revision when the command ran."""
+    temporary: bool = False
+    """Whether that revision follows the rollback, unless a veto holds it. Omitted from the file if false."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -539,6 +543,22 @@ class State:
     """Whether stable has no ready replica and will get none, so that no step has anything to protect."""
     hungStable: dict[str, int] = field(default_factory=dict)  # noqa: N815
     """Stable's unready replicas that its controller takes for ready, if they limit the due gate."""
+    vetoes: tuple[Veto, ...] = ()
+    """The changes that people have aborted or rolled back, oldest first."""
+    vetoedOffer: VetoedOffer | None = None  # noqa: N815
+    """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
+
+    def veto_of(self, revision: str | None) -> Veto | None:
+        return next((veto for veto in self.vetoes if veto.revision == revision), None)
+
+    @property
+    def running_or_offered(self) -> str | None:
+        """Return the revision that an abort stops: the one with pods, or else the one that would get them."""
+        return self.candidate or self.offered or (self.postponed.revision if self.postponed else None)
+
+    @property
+    def has_rollout_to_stop(self) -> bool:
+        return self.offered is not None or self.is_superseded or self.is_postponed
 
     @property
     def has_failed_check(self) -> bool:

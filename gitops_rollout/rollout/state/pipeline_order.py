@@ -22,6 +22,12 @@ class Clearance:
     """Whether an earlier pipeline has moved on without it, so that it cannot pass any more."""
     needs_decision: bool = False
     """Whether the hold lasts until a person acts."""
+    veto: str = ""
+    """The description of a veto that lets only a person start the revision."""
+    untried: str = ""
+    """The changed fields that no other pipeline has run, because they are meant for this one alone."""
+    is_incomplete: bool = False
+    """Whether a pipeline could not be asked for its vetoes."""
 
 
 @dataclass(frozen=True, slots=True)

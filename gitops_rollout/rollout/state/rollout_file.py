@@ -74,6 +74,8 @@ _OPTIONAL_FIELDS = {
     "queued",
     "lostStable",
     "hungStable",
+    "vetoes",
+    "vetoedOffer",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (
@@ -124,6 +126,7 @@ _OPTIONAL_NESTED_FIELDS = {
     "published": ("emptied", "failing", "awaitsPods", "diverted", "groups", "goal"),
     "routed": ("removed", "services"),
     "withdraw": ("unlisted",),
+    "held": ("temporary",),
     "postponed": ("shortage",),
     "promoted": ("pipelines",),
 }

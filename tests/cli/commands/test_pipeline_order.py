@@ -64,7 +64,7 @@ def test_production_does_not_wait_for_the_replicas_gate_of_staging(team: Team) -
     files = {
         "staging/scaled.yaml": policy("scaled", "{replicasFrom: Cluster}"),
         "staging/chat.yaml": serving(image="engine:1", policy="scaled"),
-        "production/chat.yaml": serving(image="engine:2"),
+        "production/chat.yaml": serving(image="engine:1") + "            args: [--production]\n",
     }
     gitrepo.commit_files(team.source, "main", files)
     assert "needs approval: gate replicas" in run_on_pipeline(team, "staging", "once").out

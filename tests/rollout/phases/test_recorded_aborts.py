@@ -35,6 +35,7 @@ def test_the_next_pass_begins_a_recorded_abort(why):
 
     recorded = stage.run_pass(command)
     assert ([*recorded.main_changes], recorded.plan.gate) == (["rollout.yaml"], None)
+    assert stage.run_pass(ABORT).state.veto_of(before.candidate)  # also after a failed check
     assert not stage.wrote(stage.run_pass(ABORT))
     assert "an abort is recorded" in stage.refusal(Command.RETRY)
 

@@ -24,8 +24,6 @@ class ObservedStage(GraphStage):
     unknown: frozenset[FactType] = frozenset()
     no: frozenset[Fact] = frozenset()
     yes: frozenset[Fact] = frozenset()
-    commit = "c0ffee"
-    """The head commit of the source."""
     counted: Mapping[str, Mapping[str, int]] = MappingProxyType({})
     """The number of serving replicas, by revision and component."""
     pod_health: PodHealth | None = None

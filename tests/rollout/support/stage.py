@@ -118,6 +118,9 @@ class Stage:
     )
     """A cache of the published state that was read last."""
 
+    commit = "c0ffee"
+    """The source's head. Only its order relative to a veto matters, so only then does a change move it."""
+
     key: ClassVar[WorkloadKey] = KEY
     kind: ClassVar[Kind] = KIND
 
@@ -127,6 +130,8 @@ class Stage:
 
     def source(self, wanted: Object | None) -> Self:
         """Change the manifest in the source. None removes it."""
+        if self.last is not None and self.last.state.vetoes and wanted != self.wanted:
+            self.commit = f"{int(self.commit, 16) + 1:x}"
         self.wanted = wanted
         self.presence = Presence.PRESENT if wanted else Presence.ABSENT
         return self
@@ -140,7 +145,7 @@ class Stage:
             self.kind,
             desired,
             self.now,
-            "c0ffee",
+            self.commit,
             "test",
             command,
             uses_pull_requests=self.reviewed,
@@ -177,7 +182,10 @@ class Stage:
     def run_pass(self, command: Command | None = None) -> RenderedPlan:
         """Run one pass: plan, commit, and open the gate that is due."""
         decided, head = self.decided(command)
-        before, self.last = self.last, render_plan(self.kind, self.key, decided, head, ("c0ffee", self.now))
+        before, self.last = (
+            self.last,
+            render_plan(self.kind, self.key, decided, head, (self.commit, self.now)),
+        )
         for changes in (self.last.main_changes, self.last.cleanup_changes):
             if changes:
                 self.line.publish(in_workload_folder(changes))

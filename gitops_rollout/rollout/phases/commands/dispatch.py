@@ -12,15 +12,19 @@ from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.revision.legacy import LegacyRevision, find_workload_uid, read_legacy_revision
-from gitops_rollout.rollout.phases import due_gate
+from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.phases import due_gate, vetoes
 from gitops_rollout.rollout.phases.commands import promote, rollback, verdicts
 from gitops_rollout.rollout.phases.commands.baselines import pin_baselines, why_import_conflicts
 from gitops_rollout.rollout.phases.observation import stuck_rollback
+from gitops_rollout.rollout.phases.source_spec import resizing
+from gitops_rollout.rollout.phases.source_spec.spec_changes import find_source_revision
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import blocking_checks
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Rejected
+from gitops_rollout.rollout.state.veto import Veto
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 
 
@@ -32,7 +36,8 @@ def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         builder = run(inputs, builder, inputs.command)
     builder = verdicts.roll_back_on_failure(verdicts.record_probe_results(inputs, builder))
     if builder.rolling_back and _leaves_abort_to_service(inputs, before):
-        return before.with_state(rejected=builder.state.rejected, verdicts=builder.state.verdicts)
+        state = builder.state
+        return before.with_state(rejected=state.rejected, verdicts=state.verdicts, vetoes=state.vetoes)
     return _give_up_candidate(inputs, builder) if builder.state._has_recorded_abort else builder
 
 
@@ -66,12 +71,15 @@ def why_impossible(inputs: PlanInput, builder: PlanBuilder) -> str:
 def _decline(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
     # `State.held` is left alone. If the declined gate came from a `rollback` command, ending the hold would
     # offer the source's revision again, and a decline must not move anything.
-    return _reject_offered(inputs, builder, "declined")
+    return _reject(inputs, builder, builder.state.offered, "declined")
 
 
 def _abort(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
-    builder = _give_up_candidate(inputs, mark_forced(inputs, builder))
+    builder = vetoes.record_abort(inputs, mark_forced(inputs, builder))
+    builder = _give_up_candidate(inputs, builder)
     state = builder.state
+    if state.held is not None and state.held.revision != state.stable:
+        builder = builder.with_state(held=None)  # its target waits for the candidate to leave
     is_forced = command.force and state.candidate is not None and route_of(state).selects_pods
     return builder.with_state(forced=state.attempt) if is_forced else builder
 
@@ -79,16 +87,24 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBui
 def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
-    if builder.state.is_postponed:  # it is rolling back, and would be offered again
+    if builder.state.is_postponed or builder.state.is_superseded:
+        # It is leaving already, and the deadlines of an abort apply from now on.
         return mark_aborted(inputs, builder).with_state(superseded=None)
-    if builder.state.is_superseded:
-        return builder.with_state(superseded=None)  # the deadlines of an abort apply from now on
+    if _is_newly_vetoed(builder) and builder.state.rejected is None:
+        builder = mark_aborted(inputs, builder)
     # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
     return (
         builder.with_state(turns=builder.state.turns + 1)
         if _abort_reorders_roles(inputs, builder)
         else builder
     )
+
+
+def _is_newly_vetoed(builder: PlanBuilder) -> bool:
+    """Return whether this pass has vetoed the candidate, which was leaving only for another revision."""
+    candidate = builder.state.candidate
+    before = builder.previous.veto_of(candidate) if builder.previous is not None else None
+    return builder.state.veto_of(candidate) not in (None, before)
 
 
 def mark_forced(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -108,32 +124,56 @@ def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
     )
 
 
-def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether an abort would end an offer, hurry a return to stable, or apply it again."""
+def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:  # noqa: ARG001  # a released argument
+    """Return whether an abort has a rollout to stop, or finds it stopped already."""
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
-    was_aborted = builder.rolling_back or (state.rejected is not None and state.rejected.why != "declined")
-    is_forced = inputs.command is not None and inputs.command.force and state.candidate is not None
-    hurries = state.is_superseded or state.is_postponed or is_forced
-    return state.offered is not None or hurries or (was_aborted and inputs.applies_to_cluster)
+    was_aborted = state.rejected is not None and state.rejected.why != "declined"
+    return state.has_rollout_to_stop or builder.rolling_back or was_aborted
 
 
 def mark_aborted(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Mark the offered revision as aborted. If it is the target of a `rollback` command, end that hold."""
-    held, offered = builder.state.held, _wanted_revision(builder)
-    builder = _reject_offered(inputs, builder, "aborted")
-    return builder.with_state(held=None) if held is not None and held.revision == offered else builder
+    """Mark the running or offered revision as aborted. If a `rollback` command offers one, end that hold."""
+    state = builder.state
+    builder = _reject(inputs, builder, state.running_or_offered, "aborted")
+    is_target = state.held is not None and state.held.revision in (state.offered, state.running_or_offered)
+    return builder.with_state(held=None) if is_target else builder
 
 
-def _retry(_inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
+def _retry(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
+    builder = vetoes.lift(builder, _list_retried(inputs, builder))
     return builder.with_state(rejected=None).with_postponement(retryAt=None)
 
 
+def _list_retried(inputs: PlanInput, builder: PlanBuilder) -> list[Veto | None]:
+    """Return the vetoes that `gate retry` lifts. After a decline or a failure, older ones stay in force."""
+    state = builder.state
+    if state.rejected is None:
+        return [*_list_source_vetoes(inputs, builder)]
+    if state.is_declined:
+        return []
+    source = _find_source_revision(inputs, builder)
+    holding = vetoes.list_holding(inputs, builder, source) if source is not None else []
+    return [state.veto_of(state.rejected.revision), *holding]
+
+
 def _resume(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
-    """Give up a rollback that keeps a new revision waiting, or else end the hold of a `rollback` command."""
+    """Give up a rollback that keeps a new revision waiting, or else follow the source again."""
     if stuck_rollback.can_give_up(inputs, builder):
         return stuck_rollback.give_up(inputs, builder)
-    return builder.with_state(held=None)
+    return vetoes.lift(builder, _list_source_vetoes(inputs, builder)).with_state(held=None)
+
+
+def _list_source_vetoes(inputs: PlanInput, builder: PlanBuilder) -> list[Veto]:
+    source = _find_source_revision(inputs, builder)
+    return vetoes.list_matching(inputs, builder, source) if source is not None else []
+
+
+def _find_source_revision(inputs: PlanInput, builder: PlanBuilder) -> Revision | None:
+    """Return the source's revision; if that is unreadable, the last one that it had."""
+    if (spec := inputs.desired.spec) is not None:
+        return find_source_revision(inputs, builder, spec)
+    return resizing.find_last_source(builder.state, builder.history)
 
 
 def _import_history(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
@@ -144,11 +184,8 @@ def _import_history(inputs: PlanInput, builder: PlanBuilder, command: Command) -
 
 
 def _why_not_abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> str:
-    if can_abort(inputs, builder) or _abort_reorders_roles(inputs, builder):
+    if can_abort(inputs, builder):
         return ""
-    if builder.rolling_back:
-        hint = ". To move all traffic now, add --force" if builder.state.published.has_traffic else ""
-        return f"there is nothing to abort: it is rolling back already{hint}"
     previous_stable = next(iter(builder.state.stables), "")
     rollback_hint = (
         "; to return to the previous stable: "
@@ -161,6 +198,8 @@ def _why_not_retry(inputs: PlanInput, builder: PlanBuilder, _command: Command) -
     record = builder.state.postponed
     if builder.state.rejected is not None or (record is not None and record.retryAt):
         return ""
+    if _list_source_vetoes(inputs, builder):
+        return ""
     if blocking := blocking_checks(
         builder.state, due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
     ):
@@ -172,6 +211,8 @@ def _why_not_retry(inputs: PlanInput, builder: PlanBuilder, _command: Command) -
 
 def _why_not_resume(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> str:
     if builder.state.held is not None or stuck_rollback.can_give_up(inputs, builder):
+        return ""
+    if any(veto.command == "rollback" for veto in _list_source_vetoes(inputs, builder)):
         return ""
     return "there is nothing to resume: it already follows the source"
 
@@ -188,21 +229,31 @@ def _why_not_decline(inputs: PlanInput, builder: PlanBuilder, _command: Command)
             "replicasFrom: Source"
         )
     if is_offering and gate is not None:
-        return ""
+        return _why_rollback_stays(inputs, builder)
     return "there is nothing to decline: no gate of a step is open"
 
 
-def _wanted_revision(builder: PlanBuilder) -> str:
+def _why_rollback_stays(inputs: PlanInput, builder: PlanBuilder) -> str:
+    """Refuse to pause a running rollback that a newer revision waits for. That would lift the decline."""
     state = builder.state
-    return state.offered or (state.postponed.revision if state.postponed else "")
+    source = _find_source_revision(inputs, builder)
+    is_restoring = builder.rolling_out and (state.held is not None or gates.targets_former_stable(state))
+    if not is_restoring or source is None or source.id == state.candidate:
+        return ""
+    if state.held is not None and state.held.insteadOf == source.digest:
+        return ""
+    return (
+        "a newer revision waits for this rollback, so its gate stays open. "
+        f"To return to {state.stable}, abort it"
+    )
 
 
-def _reject_offered(
-    inputs: PlanInput, builder: PlanBuilder, why: Literal["declined", "aborted"]
+def _reject(
+    inputs: PlanInput, builder: PlanBuilder, name: str | None, why: Literal["declined", "aborted"]
 ) -> PlanBuilder:
-    """Record the offered revision as rejected, at the step of its due gate or else at the published step."""
+    """Record a revision as rejected, at the step of the due gate or else at the published step."""
     state = builder.state
-    revision = builder.history[_wanted_revision(builder)]
+    revision = builder.history[name or ""]
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     step = gate.step if gate and state.withdraw is None else state.published.step
     if not state._has_recorded_abort:

@@ -10,17 +10,17 @@ The planner calls these functions in order:
 4. In later passes, its traffic follows on proof from the cluster, on a merge, or through
    `continue_at_deadline`. The pods that it replaces stop only on proof or after a merge.
 
-The hold is stored in `State.held`, together with the digest of the source's revision that it overrides
-(`insteadOf`). It ends when the source changes to another revision, or with `resume`.
+The hold is stored in `State.held`, and the command vetoes the revisions that it leaves. `started_rollback`
+decides when the source's revision may follow.
 """
 
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases import due_gate, timing, vetoes
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
-from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -28,6 +28,7 @@ from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.model import Held, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.strategies.graphs import replicas_of
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.transitions import required_facts
 
@@ -40,15 +41,12 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     if inputs.desired.presence in (Presence.ABSENT, Presence.HELD) and not spec_may_exist:
         return "its spec is gone from the source: put it back, then roll back"
 
-    target = find_target(builder, command.revision, inputs)
+    target = find_target(builder, command.revision)
     if target is None:
-        return _why_not_found(builder, command.revision.strip())
+        return _why_not_found(inputs, builder, command.revision.strip())
 
-    has_rollout_to_stop = state.offered is not None or state.is_superseded or state.is_postponed
-    if target.id == state.stable and not has_rollout_to_stop:
-        if builder.rolling_back:
-            return f"it is rolling back to {target.id} already"
-        return f"{target.id} is stable, and no rollout is in progress"
+    if target.id == state.stable and (why := _why_nothing_to_undo(inputs, state)):
+        return why
 
     window = builder.policy.rollback_window
     if command.immediate and target.id not in (state.stable, *state.stables[:window]):
@@ -60,10 +58,27 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).mixes(inputs, builder, target.id)
 
 
-def _why_not_found(builder: PlanBuilder, name: str) -> str:
-    if not name:
-        return f"no earlier stable revision is recorded; choose one with --to: {builder.history.listing}"
-    return builder.history.why_not_found(name)
+def _why_nothing_to_undo(inputs: PlanInput, state: State) -> str:
+    """Explain why a rollback to stable would do nothing, unless it repeats one whose effect holds."""
+    if state.has_rollout_to_stop or state.held is not None or _is_leaving_by_rollback(state):
+        return ""
+    if state.candidate is None:
+        return f"{state.stable} is stable, and no rollout is in progress"
+    if state.rejected is None and state.veto_of(state.candidate) is None:
+        return ""  # the candidate is leaving, but nothing keeps its values out yet
+    further = f"; to go further back: gitops-rollout rollback {workload_ref(inputs.key)} --to "
+    return (
+        f"it is rolling back to {state.stable} already{further + state.stables[0] if state.stables else ''}"
+    )
+
+
+def _why_not_found(inputs: PlanInput, builder: PlanBuilder, name: str) -> str:
+    if name:
+        return builder.history.why_not_found(name)
+    why = f"no earlier stable revision is recorded; choose one with --to: {builder.history.listing}"
+    if offered := builder.state.running_or_offered:
+        why += f". {offered} has no pods; to withdraw it: gitops-rollout abort {workload_ref(inputs.key)}"
+    return why
 
 
 def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> str:
@@ -78,46 +93,85 @@ def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> s
     )
 
 
-def find_target(builder: PlanBuilder, name: str, inputs: PlanInput | None = None) -> Revision | None:
-    """Find the revision that the user names; without a name, the previous stable one."""
-    history, state = builder.history, builder.state
+def find_target(builder: PlanBuilder, name: str, inputs: PlanInput | None = None) -> Revision | None:  # noqa: ARG001
+    """Find the revision that the user names; without a name, the one before the newest that has pods."""
     if name.strip():
-        return history.find_named(name)
-    # With a busy source, some revision always waits for an earlier pipeline. The user cannot mean that one.
-    is_waiting = state.phase is RolloutPhase.OFFERED and state.postponed is None and bool(state.stables)
-    if (
-        inputs
-        and is_waiting
-        and succession.find_clearance(inputs, builder, history[state.offered or ""]).hold
-    ):
-        return history.get(state.stables[0])
-    return history.get(_previous_stable(state))
+        return builder.history.find_named(name)
+    return builder.history.get(_previous_stable(builder.state))
 
 
 def _previous_stable(state: State) -> str | None:
-    """Return the revision that was stable before the one that is running or being rolled out.
+    """Return the default target. While a rollback is unfinished, repeating it goes no further back.
 
-    While a rollback waits at its gate, that is still its target: repeating the command goes no further back.
-
-    Example: A was stable, and now B is. The result is A, but B while C is being rolled out.
+    Example: A was stable, and now B is. The result is A, also while C waits at its gate, but B once C has
+    pods.
     """
-    if gates.targets_former_stable(state) and state.offered is not None:
-        return state.offered
-    if state.phase is not RolloutPhase.IDLE or state.is_postponed:
+    has_failed = state.rejected is not None and not state.is_declined
+    if state.held is not None and state.phase is not RolloutPhase.IDLE and not has_failed:
+        return state.held.revision
+    if state.runs_candidate and state.candidate in state.stables:
+        return state.candidate
+    if _has_candidate_pods(state) or _is_leaving_by_rollback(state):
         return state.stable
     return next(iter(state.stables), None)
 
 
+def _has_candidate_pods(state: State) -> bool:
+    is_stopped = state.graph(state.candidate) is not None and not any(
+        replicas_of(state, state.candidate).values()
+    )
+    return state.runs_candidate or (state.candidate is not None and not is_stopped)
+
+
+def _is_leaving_by_rollback(state: State) -> bool:
+    veto = state.veto_of(state.candidate)
+    return state.phase is RolloutPhase.ROLLING_BACK and veto is not None and veto.command == "rollback"
+
+
 def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:
-    """Hold the target until the source wants another revision."""
-    target = find_target(builder, command.revision, inputs)
+    """Hold the target in place of the source's revision, and veto the revisions that it replaces."""
+    state = builder.state
+    target = find_target(builder, command.revision)
     if target is None:
         return builder
+    is_backward = _is_backward(builder, target)
+    is_repeated = state.held is not None and state.held.revision == target.id
+    builder = vetoes.lift(builder, [state.veto_of(target.id)])
+    if is_backward and not is_repeated:
+        builder = _veto_replaced(inputs, builder, target)
+
     source_digest = _source_digest(inputs, builder)
+    # A revision that was declined or has failed does not come back by this command.
+    is_kept_out = state.rejected is not None and state.rejected.digest == source_digest
+    if state.held is not None and state.held.insteadOf == source_digest:
+        is_kept_out = not state.held.temporary
+    held = Held(target.id, source_digest, temporary=is_backward and not is_kept_out)
     # A target that is also the source's revision needs no hold, and ends any earlier hold.
-    held = None if target.digest == source_digest else Held(target.id, source_digest)
+    builder = builder.with_state(held=None if target.digest == source_digest else held)
     # The command overrides an earlier rejection, and does not wait for a postponed rollout's next try.
-    return builder.with_postponement(retryAt=None).with_state(held=held, rejected=None, superseded=None)
+    return builder.with_postponement(retryAt=None).with_state(rejected=None, superseded=None)
+
+
+def _is_backward(builder: PlanBuilder, target: Revision) -> bool:
+    """Return whether the target is stable or older. `--to` can also name a newer or a rejected revision."""
+    state = builder.state
+    if target.id in (state.stable, *state.stables):
+        return True
+    is_pinned = any(baseline.revision == target.id for baseline in state.baselines)
+    is_older = is_pinned or target.number < builder.history[state.stable].number
+    return is_older and state.veto_of(target.id) is None
+
+
+def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> PlanBuilder:
+    state = builder.state
+    # A revision without pods is rejected only if the command does nothing but withdraw it.
+    newer = state.running_or_offered if target.id == state.stable else state.candidate
+    is_decided = state.veto_of(newer) is not None and not state.has_rollout_to_stop
+    if newer is not None and newer not in (target.id, *state.stables) and not is_decided:
+        builder = vetoes.record(inputs, builder, "rollback", state.stable, newer)
+    if state.veto_of(state.stable) is not None and target.id == state.offered:
+        return builder
+    return vetoes.record(inputs, builder, "rollback", target.id, state.stable)
 
 
 def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:

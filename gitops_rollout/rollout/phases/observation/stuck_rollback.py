@@ -16,8 +16,9 @@ a revision that is not offered again.
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases import due_gate, timing, vetoes
 from gitops_rollout.rollout.phases.output_branch.merges import take_gate
+from gitops_rollout.rollout.phases.source_spec.spec_changes import find_source_revision
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate
@@ -61,7 +62,9 @@ def wants_another_revision(inputs: PlanInput, builder: PlanBuilder) -> bool:
     not_offered = {builder.history[state.stable].digest, state.rejected.digest if state.rejected else ""}
     if state.postponed is not None:  # it corrects nothing, so it waits until stable is whole
         not_offered.add(builder.history[state.postponed.revision].digest)
-    return spec is not None and builder.digest_of(inputs.kind, spec.text) not in not_offered
+    if spec is None or builder.digest_of(inputs.kind, spec.text) in not_offered:
+        return False
+    return not vetoes.list_holding(inputs, builder, find_source_revision(inputs, builder, spec))
 
 
 def waived_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> tuple[Fact, ...]:

@@ -14,6 +14,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
 from gitops_rollout.revision.workload_objects import is_workload_manifest
+from gitops_rollout.rollout.phases import vetoes
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
@@ -49,7 +50,7 @@ def handle_candidate_edits(
     if latest is not None and (
         abort_reason := _describe_manual_abort(inputs, builder, latest, compare_partition=trusted)
     ):
-        return _record_manual_abort(builder, abort_reason)
+        return _record_manual_abort(vetoes.record_abort(replace(inputs, command=None), builder), abort_reason)
     if not versions:
         return builder
     components = set(state.partition or {})

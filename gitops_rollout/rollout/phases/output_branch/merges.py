@@ -18,7 +18,7 @@ from gitops_rollout.rollout.allocation.publish import (
     with_diversion,
     without_diversion,
 )
-from gitops_rollout.rollout.phases import due_gate, timing
+from gitops_rollout.rollout.phases import due_gate, timing, vetoes
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
@@ -27,7 +27,7 @@ from gitops_rollout.rollout.state import live_groups, rollout_file
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput, PublishedState
-from gitops_rollout.rollout.state.model import Approval, Withdraw
+from gitops_rollout.rollout.state.model import Approval, State, Withdraw
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_router_change, manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -232,13 +232,10 @@ def _apply_workload_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Ga
     state, now = builder.state, format_timestamp(inputs.now)
     match gate.step:
         case gates.COMPLETE if state.offered is not None:
-            # Stable joins the former stables (`stables`), unless this rollout went back to one of them.
-            # Example: after a rollback from B to A, B is not listed, so it takes all steps if it returns.
+            # A revision that has finished again has outlived its veto.
+            builder = vetoes.lift(builder.end_rollout(), [state.veto_of(state.offered)])
             # `turns` counts the reorderings of the old stable's roles, and starts again.
-            replaced = () if gates.targets_former_stable(state) else (state.stable,)
-            before = [revision for revision in (*replaced, *state.stables) if revision != state.offered]
-            stables = tuple(dict.fromkeys(before))[:MAX_FORMER_STABLES]
-            return builder.end_rollout().with_state(stable=state.offered, stables=stables, turns=0)
+            return builder.with_state(stable=state.offered, stables=_list_former_stables(state), turns=0)
         case gates.COMPLETE:  # nothing is offered: this ends a rollback to stable
             # The next revision may start before stable can answer again.
             is_down = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
@@ -248,6 +245,21 @@ def _apply_workload_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Ga
             return builder.with_state(withdraw=Withdraw("unprotected", now))
         case _:
             return builder.with_state(withdraw=Withdraw("remove", now))
+
+
+def _list_former_stables(state: State) -> tuple[str, ...]:
+    """Return the revisions that a later rollback may return to, once the offered one is stable.
+
+    Stable joins them, unless it was rolled back. Example: after a rollback from C over B to A, neither B nor
+    C is listed, so each takes all steps if it returns.
+    """
+    stables = state.stables
+    is_rejected = state.veto_of(state.stable) is not None
+    if state.offered not in stables:
+        stables = stables if is_rejected else (state.stable, *stables)
+    elif is_rejected:
+        stables = stables[stables.index(state.offered) :]
+    return tuple(dict.fromkeys(name for name in stables if name != state.offered))[:MAX_FORMER_STABLES]
 
 
 def _apply_traffic_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:

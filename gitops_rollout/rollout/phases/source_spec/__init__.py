@@ -6,4 +6,5 @@ Start with `sync`. It calls `policy_changes`, then `spec_changes` for the revisi
 the recorded revisions use. `image_updates` keeps stable's pod labels where images are updated in place.
 `resizing` keeps a count away from revisions whose replicas have another size. `succession` chooses among
 the source's revisions, and keeps one that may not start from ending a running rollout.
+`started_rollback` lets a rollback finish first.
 """

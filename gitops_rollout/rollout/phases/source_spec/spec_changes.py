@@ -25,8 +25,13 @@ from gitops_rollout.kinds.values import with_field, without
 from gitops_rollout.revision.history import add_revision_label, build_pod_labels, unused_revision_id
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.revision.release_groups import add_release_group_label, group_by_component
-from gitops_rollout.rollout.phases import fix_forward
-from gitops_rollout.rollout.phases.source_spec import replica_ownership, resizing, succession
+from gitops_rollout.rollout.phases import fix_forward, vetoes
+from gitops_rollout.rollout.phases.source_spec import (
+    replica_ownership,
+    resizing,
+    started_rollback,
+    succession,
+)
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import rollout_steps
@@ -230,15 +235,15 @@ def _is_empty_rollback(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def offer_wanted_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> PlanBuilder:
     """Offer the wanted revision, or roll back if that revision is stable.
 
-    The target of a `rollback` command is wanted until the source changes or the user runs `resume`.
+    The target of a `rollback` command is wanted for as long as its hold lasts.
     """
+    newest = find_source_revision(inputs, builder, spec)
+    rejected = builder.state.rejected
+    if rejected is not None and rejected.revision != newest.id:  # any sooner, it would rebuild an open gate
+        builder = vetoes.record_former_abort(inputs, builder)
+    builder = started_rollback.update_hold(inputs, builder, newest)
     held = builder.state.held
-    # `insteadOf` is the digest that the source had when the command was run.
-    if held is not None and held.insteadOf != builder.digest_of(inputs.kind, spec.text):
-        message = "the source wants another revision: the rollback ends"
-        builder, held = builder.with_state(held=None).note("HOLD_ENDED", message), None
-    recorded = builder.history.get(held.revision) if held else builder.find_recorded(inputs.kind, spec.text)
-    wanted = recorded or build_revision(inputs, builder, spec)
+    wanted = (builder.history.get(held.revision) if held else None) or newest
     builder, wanted = succession.select_revision(inputs, builder, wanted)
     return succession.drop_offered(_move_towards(inputs, builder, wanted))
 
@@ -254,12 +259,10 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
     if builder.state.is_replacing_load and wanted.id != builder.state.offered:
         builder = _offer_candidate_again(inputs, builder)
     state = builder.state
-    # A rejection (decline, abort or failure) lasts only while that same revision is wanted. It is committed
-    # first, because other pipelines read it from the branch's history.
-    is_uncommitted = builder.previous is not None and builder.previous.rejected != state.rejected
-    awaits_commit = is_uncommitted and builder.rolling_back and inputs.desired.order is not None
-    if state.rejected is not None and wanted.id != state.rejected.revision and not awaits_commit:
-        builder = builder.with_state(rejected=None)
+    if state.rejected is not None and wanted.id != state.rejected.revision:
+        builder = _end_rejection(inputs, builder, wanted)
+    if wanted.id == state.stable and started_rollback.must_finish(inputs, builder, wanted):
+        return builder
     if wanted.id == state.stable:
         if state.is_superseded or state.postponed is not None:
             builder = builder.drop_postponement().with_state(superseded=None)  # as urgent as an abort
@@ -274,6 +277,18 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
     return _supersede(inputs, builder, state, wanted)
 
 
+def _end_rejection(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> PlanBuilder:
+    """End a decline, an abort or a failure, now that another revision is wanted, unless a veto holds that."""
+    state = builder.state
+    is_blocked = state.held is None and state.offered is None and wanted.id != state.stable
+    if is_blocked and (holding := vetoes.list_holding(inputs, builder, wanted)):
+        return vetoes.note_held(inputs, builder, wanted, holding[0])
+    # It is committed first, because other pipelines read a failure from the branch's history.
+    is_uncommitted = builder.previous is not None and builder.previous.rejected != state.rejected
+    awaits_commit = is_uncommitted and builder.rolling_back and inputs.desired.order is not None
+    return builder if awaits_commit else builder.with_state(rejected=None)
+
+
 def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Revision) -> PlanBuilder:
     """Offer a new revision, unless the candidate must finish or leave first. `state` has its rejection."""
     may_replace = not state.is_declined and fix_forward.may_replace_load(inputs, builder)
@@ -281,6 +296,8 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
         offering = _offer_from_source(inputs, builder, wanted)
         if fix_forward.can_take_place(inputs, offering):
             return offering
+    if started_rollback.must_finish(inputs, builder, wanted):
+        return started_rollback.note_waiting(builder)
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
         return builder.note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
@@ -400,7 +417,9 @@ def _start_attempt(builder: PlanBuilder, revision: Revision) -> PlanBuilder:
     if builder.state.is_waking and builder.state.candidate is not None:
         builder = builder.with_state(waking=builder.state.attempt + 1)
     builder = replace(builder, approved=None)
-    builder = builder.with_state(offered=revision.id, attempt=builder.state.attempt + 1, origin=None)
+    builder = builder.with_state(
+        offered=revision.id, attempt=builder.state.attempt + 1, origin=None, vetoedOffer=None
+    )
     builder = builder.with_state(
         affectsClients=revision.id if _may_break_clients(builder, revision) else None
     )
@@ -412,6 +431,11 @@ def _may_break_clients(builder: PlanBuilder, revision: Revision) -> bool:
     probes = [check.probe for step in builder.policy.steps for check in step.checks if check.probe]
     changes = predict_client_changes(builder.history[builder.state.stable].text, revision.text)
     return any(not any(map(change.is_declared_in, probes)) for change in changes)
+
+
+def find_source_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revision:
+    """Return the revision of the source's spec, which may not be recorded yet."""
+    return builder.find_recorded(inputs.kind, spec.text) or build_revision(inputs, builder, spec)
 
 
 def build_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -> Revision:

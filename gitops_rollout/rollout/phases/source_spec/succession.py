@@ -15,24 +15,50 @@ from gitops_rollout.api.policy.policy import OnNewRevision
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.revision.changed_fields import undoes
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.phases import vetoes
 from gitops_rollout.rollout.state.builder import PlanBuilder
-from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.model import Origin, State
 from gitops_rollout.rollout.state.origin import find_origin
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.pipeline_order import Clearance
+from gitops_rollout.rollout.state.veto import VetoedOffer
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
+NOT_RUN_ELSEWHERE = "NOT_RUN_ELSEWHERE"
 MAX_QUEUED = 10
 _AFTER_THIS_ROLLOUT = "the new revision starts when this rollout has ended"
 
 
 def find_clearance(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> Clearance:
-    """Ask the other pipelines about a revision. A rollback never waits for them."""
+    """Ask this pipeline's vetoes and the other pipelines about a revision. A rollback waits for neither."""
     state, order = builder.state, inputs.desired.order
-    if order is None or _is_rollback(state, revision):
+    if _is_rollback(state, revision):
         return Clearance()
-    return order.find_clearance(state, builder.history, revision)
+    is_commanded = state.held is not None and state.held.revision == revision.id
+    own = Clearance() if is_commanded else vetoes.find_clearance(inputs, builder, revision)
+    if order is None:
+        return own
+    others = order.find_clearance(state, builder.history, revision)
+    if own.hold is not None:
+        return replace(own, causes=(*own.causes, *others.causes))
+    return replace(others, veto=own.veto or others.veto)
+
+
+def record_clearance(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record whether a veto lets only a person start the offered revision, and say what has run nowhere."""
+    builder = vetoes.date_vetoes(inputs, builder)
+    state = builder.state
+    offered = builder.history.get(state.offered)
+    if offered is None or offered.id == state.candidate or inputs.desired.presence is Presence.UNSEEN:
+        return builder
+    clearance = find_clearance(inputs, builder, offered)
+    if clearance.untried and clearance.hold is None:
+        message = f"the new {clearance.untried} has run nowhere else: it is a change for this cluster alone"
+        builder = builder.note(NOT_RUN_ELSEWHERE, message)
+    if clearance.veto:
+        return builder.with_state(vetoedOffer=VetoedOffer(offered.id, clearance.veto))
+    return builder if clearance.is_incomplete else builder.with_state(vetoedOffer=None)
 
 
 def _is_rollback(state: State, revision: Revision) -> bool:
@@ -165,7 +191,7 @@ def why_successor_waits(inputs: PlanInput, builder: PlanBuilder, state: State, w
     if not is_running or is_commanded or wanted.id in state.stables:
         return ""
     is_revert = _reverts_candidate(inputs, builder, wanted)
-    if not is_revert and (hold := _find_start_hold(inputs, builder, wanted)):
+    if not is_revert and (hold := find_start_hold(inputs, builder, wanted)):
         return (
             f"the new revision waits for {_name_hold(hold)}, so this rollout stays. "
             "If the candidate is bad, abort it"
@@ -178,7 +204,7 @@ def why_successor_waits(inputs: PlanInput, builder: PlanBuilder, state: State, w
         return "" if is_revert and is_ordered else _AFTER_THIS_ROLLOUT
     # Otherwise a busy source would keep every revision from finishing, here and in all later pipelines.
     has_skipped = candidate.number > builder.history[state.stable].number + 1
-    if is_ordered and has_skipped and not is_revert and not _is_failing(state):
+    if is_ordered and has_skipped and not is_revert and not is_failing(state):
         return (
             f"{_AFTER_THIS_ROLLOUT}, so that frequent commits do not keep all revisions from finishing. "
             "To start it now, abort this rollout"
@@ -189,10 +215,10 @@ def why_successor_waits(inputs: PlanInput, builder: PlanBuilder, state: State, w
 def is_held_revert(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> bool:
     """Return whether `wanted` takes the candidate's change back, but may not start in its place."""
     is_revert = wanted.id not in builder.state.stables and _reverts_candidate(inputs, builder, wanted)
-    return is_revert and builder.state.held is None and _find_start_hold(inputs, builder, wanted) is not None
+    return is_revert and builder.state.held is None and find_start_hold(inputs, builder, wanted) is not None
 
 
-def _find_start_hold(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> Hold | None:
+def find_start_hold(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> Hold | None:
     desired = inputs.desired
     closure = Calendar(builder.policy.windows, desired.freezes, inputs.key.namespace).closure_at(inputs.now)
     return first_hold(
@@ -206,7 +232,7 @@ def _find_start_hold(inputs: PlanInput, builder: PlanBuilder, revision: Revision
     )
 
 
-def _is_failing(state: State) -> bool:
+def is_failing(state: State) -> bool:
     """Return whether the candidate is in trouble, so that a newer revision is probably its correction."""
     health = state.health
     crashes = health is not None and (health.blockedSince or any(pod.crash for pod in health.watched))

@@ -87,13 +87,20 @@ def test_aborted_revision_is_remembered_with_a_history_limit_of_zero() -> None:
         (idle_workload(), Command.DECLINE),
         (idle_workload(), Command.ABORT),
         (idle_workload(), Command.RETRY),
-        (rolling("1").run_command(Command.ABORT), Command.ABORT),
         (rolling("1").run_command(Command.DECLINE), Command.DECLINE),
         (rolling("1").source(None).settle(), Command.DECLINE),
     ],
 )
 def test_inapplicable_command_is_refused_with_a_reason(stage: Stage, command: Command) -> None:
     assert stage.refusal(command)
+
+
+def test_repeating_an_abort_changes_nothing() -> None:
+    stage = rolling("1").run_command(Command.ABORT)
+    for _ in ("while the candidate leaves", "afterwards"):
+        assert stage.refusal(Command.ABORT) == ""
+        assert not stage.wrote(stage.run_pass(Command.ABORT))
+        stage = stage.through("complete") if stage.gate else stage
 
 
 def test_suspend_closes_the_gate_but_allows_a_rollback() -> None:

@@ -75,11 +75,11 @@ def test_rollback_finishes_before_the_third_revision_is_offered_again() -> None:
     assert stage.settle().through("complete").state.offered == stage.revision(C)
 
 
-def test_an_abort_of_the_third_goes_back_to_stable_from_the_second() -> None:
+def test_an_abort_rejects_the_second_revision_while_the_third_has_no_pods() -> None:
     stage = third_offered_after("1", "50pct").run_command(Command.ABORT)
     assert (stage.image, stage.partition) == ("engine:a", None)
-    assert stage.state.rejected is not None
-    assert stage.state.rejected.revision == stage.revision(C)
+    assert [veto.revision for veto in stage.state.vetoes] == [stage.revision(B)]
+    assert stage.through("complete").state.offered == stage.revision(C)
 
 
 def test_history_limit_of_zero_keeps_serving_revisions() -> None:
