@@ -14,6 +14,7 @@ from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.rollout.state.veto import Veto
 from gitops_rollout.rollout.traffic.route_kinds import published_share
 
 _HEADLINES = {
@@ -26,6 +27,7 @@ _HEADLINES = {
     CommandKind.IMPORT: "Updated the history of",
     CommandKind.CHECK: "Recorded the verdict for",
 }
+_REPEATED = {CommandKind.ABORT: "Already aborted", CommandKind.ROLLBACK: "Already rolled back"}
 _CLEANUP_CODES = frozenset({"LEFT_BEHIND"})
 """Codes of apply problems about objects that are no longer published. They do not fail a command."""
 
@@ -56,24 +58,68 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
         command_name = command.kind.value if command is not None else "approval"
         message = f"the {command_name} of {name} is published, but was not applied to the cluster: {why}"
         return CommandResult(False, f"{message}. Every pass tries again", apply_failed=True, key=key)
-    if command is not None and command.kind is CommandKind.ROLLBACK and _awaits_first_gate(workload):
-        return _gated_rollback(workload, command)
+    state = workload.state
+    if state is None:
+        return CommandResult(True, f"{_headline(workload, command)} {name}")
+    if command is not None and command.kind is CommandKind.ROLLBACK and _lacks_pods(state):
+        return _gated_rollback(workload, state, command)
     headline = f"{_headline(workload, command)} {name}"
-    if workload.state is None:
-        return CommandResult(True, headline)
-    remark = _traffic_remark(workload, workload.state) if command is not None and command.immediate else ""
+    remark = _traffic_remark(workload, state) if command is not None and command.immediate else ""
     if command is not None and command.kind is CommandKind.ABORT:
-        remark = _abort_remark(workload.state) or _sync_remark(workload, workload.state)
+        remark = _abort_remark(state) or _sync_remark(workload, state)
     elif command is not None and command.verdict and command.verdict.passed and _awaits_first_gate(workload):
         remark = ". It only lets stable stop unrecorded: the candidate will still be probed"
-    message = f"{headline}: {status_of(workload).message}{remark}"
-    return CommandResult(True, message, key=key, headline=f"{headline}{remark}.")
+    outcome = _describe_outcome(workload, state, command)
+    message = f"{headline}: {status_of(workload).message}{remark}. {outcome}"
+    return CommandResult(True, message, key=key, headline=f"{headline}{remark}.\n{outcome}.")
 
 
 def _served_abort_result(key: WorkloadKey, command: Command, state: State) -> CommandResult:
     """Describe a recorded abort that the service has begun. `state` is the result of its pass."""
     headline = f"{_HEADLINES[command.kind]} {workload_ref(key)}"
-    return CommandResult(True, f"{headline}. The service moves the traffic{_abort_remark(state)}.", key=key)
+    outcome = _describe_outcome(WorkloadReport(key), state, command)
+    message = f"{headline}. The service moves the traffic{_abort_remark(state)}.\n{outcome}."
+    return CommandResult(True, message, key=key)
+
+
+def _describe_outcome(workload: WorkloadReport, state: State, command: Command | None) -> str:
+    """Say which revision will serve, and what the command keeps from rolling out."""
+    serving = _describe_serving(workload, state)
+    if command is None or command.kind not in (CommandKind.ABORT, CommandKind.ROLLBACK):
+        return serving
+    is_abort = command.kind is CommandKind.ABORT
+    stopped = state.rejected.revision if state.rejected is not None else state.candidate
+    veto = state.veto_of(stopped) if is_abort else _find_rollback_veto(state)
+    if veto is None:
+        return serving
+    lift = "resume" if state.held is not None and not is_abort else "gate retry"
+    return (
+        f"{serving}.\nEvery revision with {veto.describe_values()} is held, also in pipelines beside and "
+        "after this one. A later commit may be a fix, so it gets a gate that a person must merge.\n"
+        f"To lift the hold: `gitops-rollout {lift} {workload_ref(workload.key)}`"
+    )
+
+
+def _find_rollback_veto(state: State) -> Veto | None:
+    left = (state.stable, state.candidate)
+    return next(
+        (veto for veto in reversed(state.vetoes) if veto.command == "rollback" and veto.revision in left),
+        None,
+    )
+
+
+def _describe_serving(workload: WorkloadReport, state: State) -> str:
+    def name(revision: str | None) -> str:
+        return workload.revision_names.get(revision or "", revision or "")
+
+    if state.offered is None or state._has_recorded_abort:
+        return f"{name(state.stable)} {'will serve' if state.candidate else 'serves'}"
+    if state.is_declined:
+        share = f", beside {name(state.candidate)}" if state.candidate else ""
+        return f"{name(state.stable)} keeps serving{share}"
+    if state.phase is RolloutPhase.ROLLING_OUT:
+        return f"{name(state.offered)} will serve"
+    return f"{name(state.stable)} serves until {name(state.offered)} has rolled out"
 
 
 def _abort_remark(state: State) -> str:
@@ -114,8 +160,12 @@ def is_deferred(report: Report, key: WorkloadKey) -> bool:
 def _headline(workload: WorkloadReport, command: Command | None) -> str:
     if command is None:
         return "Approved"
-    repeated = command.kind is CommandKind.ABORT and not workload.change_summary
-    return "Already aborted" if repeated else _HEADLINES[command.kind]
+    state = workload.state
+    if not workload.change_summary and command.kind in _REPEATED:
+        return _REPEATED[command.kind]
+    if command.kind is CommandKind.ROLLBACK and state is not None and state.candidate is None:
+        return "Kept the stable revision of"
+    return _HEADLINES[command.kind]
 
 
 def _why_blocked(workload: WorkloadReport, command: Command | None) -> str:
@@ -155,18 +205,31 @@ def _awaits_first_gate(workload: WorkloadReport) -> bool:
     return state is not None and state.phase in (RolloutPhase.OFFERED, RolloutPhase.REPLACING)
 
 
-def _gated_rollback(workload: WorkloadReport, command: Command) -> CommandResult:
+def _lacks_pods(state: State) -> bool:
+    """Return whether the target of a rollback is not published yet."""
+    target = state.held.revision if state.held is not None else state.offered
+    return target not in (None, state.stable, state.candidate)
+
+
+def _gated_rollback(workload: WorkloadReport, state: State, command: Command) -> CommandResult:
     """Describe a rollback whose target is recorded but not published."""
     name, status = workload_ref(workload.key), status_of(workload).message
     if command.immediate:
         return CommandResult(False, f"the rollback of {name} is recorded, but not published: {status}")
-    target = workload.state.offered if workload.state is not None else ""
+    target = state.held.revision if state.held is not None else state.offered
+    if target != state.offered:
+        headline = (
+            f"Rollback of {name} is recorded.\n{target} will serve. Its gate opens once "
+            f"{state.candidate} has {'rolled out' if state.runs_candidate else 'left'}"
+        )
+        return CommandResult(True, f"{headline}: {status}", key=workload.key, headline=f"{headline}.")
+    outcome = _describe_outcome(workload, state, command)
     at_once = f"gitops-rollout rollback {name} --to {target} --now"
     return CommandResult(
         True,
         f"Rollback of {name} only opens a gate, and no pod changes until it is merged: {status}. "
-        f"To publish it at once: {at_once}",
+        f"To publish it at once: {at_once}. {outcome}",
         key=workload.key,
         headline=f"Rollback of {name} only opens a gate.\nNo pod changes until it is merged. "
-        f"To publish it at once:\n  {at_once}",
+        f"To publish it at once:\n  {at_once}\n{outcome}.",
     )
