@@ -7,9 +7,11 @@ Terms:
 - A trial plan is a run of the planner without the user's command, to see what the workload needs next.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from gitops_rollout.analysis.observer import MetricsObserver
+from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
@@ -106,13 +108,15 @@ def plan_new_workload(  # noqa: PLR0913
     cluster_observer: ClusterObserver | None,
     *,
     snapshot: Snapshot | None = None,
-) -> Plan | Problem:
+    plan_start: Callable[[PlanInput, Spec, int], Plan | Hold] = plan_initial_state,
+) -> Plan | Problem | Hold:
     """Plan a workload's first publication, adopting the object that already runs in the cluster, if any.
 
     Return a Problem if the cluster's state prevents that. Without `snapshot`, syncs are not checked.
+    `plan_start` plans a workload that is not known to run.
     """
     if cluster_observer is None:
-        return plan_initial_state(inputs, spec, last_seq)
+        return (plan_start if inputs.live_workload is None else plan_initial_state)(inputs, spec, last_seq)
     own = cluster_observer.find_own_objects(location.kind, location.key, spec.text)
     if isinstance(own, Unreadable):
         return Unrecovered.because(f"cannot check whether it already runs: {own.why}")
@@ -136,4 +140,6 @@ def plan_new_workload(  # noqa: PLR0913
         running = add_live_config_maps(cluster_observer, running, inputs.desired)
     if isinstance(running, Problem):
         return running
-    return plan_initial_state(replace(inputs, live_workload=running), spec, last_seq)
+    inputs = replace(inputs, live_workload=running)
+    is_running = running is not None and running.spec is not None
+    return (plan_initial_state if is_running else plan_start)(inputs, spec, last_seq)

@@ -22,6 +22,7 @@ from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.reconcile.environments import EarlierEnvironments
+from gitops_rollout.reconcile.first_publication import plan_first_publication
 from gitops_rollout.reconcile.moved_workloads import describe_move
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.opted_out import check_opt_out, check_tracking
@@ -100,12 +101,12 @@ class WorkloadPlanner:
         """Plan a workload without a rollout file: it is new, was deleted, or has lost the file."""
         key = location.key
         desired = inputs.desired
-        if inputs.command is not None:
+        command = inputs.command
+        if command is not None and not (command.override and command.reason and desired.spec is not None):
             raise Refused(f"{workload_ref(key)}: it is not published yet")
-        if desired.spec is None:
-            return WorkloadReport(key, problems=snapshot.source.refused.get(key, ()))
-        if desired.policy is None and location.kind.needs_opt_in:
-            return WorkloadReport(key, problems=desired.problems)
+        if desired.spec is None or (desired.policy is None and location.kind.needs_opt_in):
+            problems = desired.problems if desired.spec else snapshot.source.refused.get(key, ())
+            return WorkloadReport(key, problems=problems)
         if published.occupied_paths:
             return WorkloadReport(
                 key, blocked=(path_taken_problem(f"{location.folder}/{published.occupied_paths[0]}"),)
@@ -120,8 +121,16 @@ class WorkloadPlanner:
                 inputs = replace(inputs, live_workload=LiveWorkload(running, pod_labels=labels))
         inputs = start_routes_idle(inputs, None, snapshot, self.cluster_observer)
         initial_plan = plan_new_workload(
-            inputs, desired.spec, published.last_seq, location, self.cluster_observer, snapshot=snapshot
+            inputs,
+            desired.spec,
+            published.last_seq,
+            location,
+            self.cluster_observer,
+            snapshot=snapshot,
+            plan_start=partial(plan_first_publication, self.earlier_environments, snapshot.source),
         )
+        if isinstance(initial_plan, Hold):
+            return WorkloadReport(key, closed=initial_plan.message, hold=initial_plan, look_again=inputs.now)
         if isinstance(initial_plan, Problem):
             return WorkloadReport(key, blocked=(initial_plan,), depends_on_cluster=True)
         return render_plan(location.kind, key, initial_plan, None, (inputs.source_commit, inputs.now))

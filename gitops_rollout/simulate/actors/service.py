@@ -8,7 +8,7 @@ between. If a push to the output branch loses that race, the rest of the pass is
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
-from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
 from gitops_rollout.errors import PushRejected, Refused
@@ -226,7 +226,7 @@ class SimulatedService:
             return None
         location = self.location
         plan = plan_new_workload(inputs, inputs.desired.spec, head.last_seq, location, outside.observer)
-        if isinstance(plan, Problem):
+        if isinstance(plan, Problem | Hold):
             self.read_problem = str(plan)
             return None
         return render_plan(location.kind, location.key, plan, None, (inputs.source_commit, inputs.now))
