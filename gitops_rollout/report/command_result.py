@@ -71,20 +71,20 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
         remark = ". It only lets stable stop unrecorded: the candidate will still be probed"
     outcome = _describe_outcome(workload, state, command)
     message = f"{headline}: {status_of(workload).message}{remark}. {outcome}"
-    return CommandResult(True, message, key=key, headline=f"{headline}{remark}.\n{outcome}.")
+    return CommandResult(True, message, key=key, headline=f"{headline}{remark}.\n{outcome}")
 
 
 def _served_abort_result(key: WorkloadKey, command: Command, state: State) -> CommandResult:
     """Describe a recorded abort that the service has begun. `state` is the result of its pass."""
     headline = f"{_HEADLINES[command.kind]} {workload_ref(key)}"
     outcome = _describe_outcome(WorkloadReport(key), state, command)
-    message = f"{headline}. The service moves the traffic{_abort_remark(state)}.\n{outcome}."
+    message = f"{headline}. The service moves the traffic{_abort_remark(state)}.\n{outcome}"
     return CommandResult(True, message, key=key)
 
 
 def _describe_outcome(workload: WorkloadReport, state: State, command: Command | None) -> str:
     """Say which revision will serve, and what the command keeps from rolling out."""
-    serving = _describe_serving(workload, state)
+    serving = f"{_describe_serving(workload, state)}."
     if command is None or command.kind not in (CommandKind.ABORT, CommandKind.ROLLBACK):
         return serving
     is_abort = command.kind is CommandKind.ABORT
@@ -94,9 +94,9 @@ def _describe_outcome(workload: WorkloadReport, state: State, command: Command |
         return serving
     lift = "resume" if state.held is not None and not is_abort else "gate retry"
     return (
-        f"{serving}.\nEvery revision with {veto.describe_values()} is held, also in pipelines beside and "
-        "after this one. A later commit may be a fix, so it gets a gate that a person must merge.\n"
-        f"To lift the hold: `gitops-rollout {lift} {workload_ref(workload.key)}`"
+        f"{serving}\nEvery revision with {veto.describe_values()} is held,\n"
+        "also in pipelines beside or after this one. A later commit needs a merge.\n"
+        f"To lift the hold:\n  gitops-rollout {lift} {workload_ref(workload.key)}"
     )
 
 
@@ -231,5 +231,5 @@ def _gated_rollback(workload: WorkloadReport, state: State, command: Command) ->
         f"To publish it at once: {at_once}. {outcome}",
         key=workload.key,
         headline=f"Rollback of {name} only opens a gate.\nNo pod changes until it is merged. "
-        f"To publish it at once:\n  {at_once}\n{outcome}.",
+        f"To publish it at once:\n  {at_once}\n{outcome}",
     )

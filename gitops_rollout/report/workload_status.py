@@ -125,7 +125,12 @@ def status_of(report: WorkloadReport, tense: Tense = Tense.DID, options: str = "
     reason, message = _reason_and_message(report, tense)
     stalled = reason == Reason.BLOCKED or bool(report.problems) or bool(report.stuck)
     progressing = Trait.AT_REST not in DISPLAYS[reason].traits
-    summary = {"Ready": not stalled, "Progressing": progressing, "Stalled": stalled}
+    is_waiting_to_start = report.state is None and report.hold is not None
+    summary = {
+        "Ready": not stalled and not is_waiting_to_start,
+        "Progressing": progressing,
+        "Stalled": stalled,
+    }
     conditions = [Condition(name, str(holds), reason.value, message) for name, holds in summary.items()]
     return WorkloadStatus(
         reason=reason.value,

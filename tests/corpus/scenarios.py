@@ -222,9 +222,8 @@ def vetoed(world: World) -> None:
     """Offer a later commit that still has an aborted image."""
     aborted(world)
     merged(world, "complete")
-    world.commit(
-        {"specs/chat.yaml": serving(image="engine:2", policy="steps") + "            args: [--fix]\n"}
-    )
+    spec = serving(image="engine:2", policy="steps")
+    world.commit({"specs/chat.yaml": f"{spec}            args: [--fix]\n"})
     world.settle()
 
 

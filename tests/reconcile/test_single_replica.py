@@ -13,7 +13,7 @@ from gitops_rollout.probe.form_comparison import FormComparer
 from gitops_rollout.probe.prober import Prober
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
@@ -106,6 +106,37 @@ def test_unapproved_commit_lets_a_load_finish(owner, command):
         location = WorkloadLocation(runner.output, "rollouts", owner.workload, kind_named("Deployment"))
         last = follow_attempt(Lineage(location, owner.head()), 1)[-1]
     assert last.after.stable == last.revision
+
+
+def roll_back(owner, strategy):
+    owner.adopt(
+        strategy=strategy, gate="Automatic", **({"capacity": DOWNTIME} if strategy == "Parallel" else {})
+    )
+    owner.write("bad")
+    owner.run_until(lambda: owner.served == "bad")
+    owner.run_until(lambda: owner.turn().state.offered is None)
+    owner.turn(Command(CommandKind.ROLLBACK, immediate=True))
+    owner.wait(2)
+    owner.answered.clear()
+    owner.write("fix")
+    owner.wait(3)
+
+
+@pytest.mark.parametrize("strategy", ["Parallel", "Recreate"])
+def test_automatic_fix_waits_for_the_load_of_a_rollback(owner, strategy):
+    roll_back(owner, strategy)
+    owner.run_until(lambda: owner.served == "old", merging=False)
+    assert owner.started == ["bad", "old"]
+    owner.run_until(lambda: owner.served == "fix", merging=False)
+    assert "bad" not in owner.answered
+
+
+@pytest.mark.parametrize("strategy", ["Parallel", "Recreate"])
+def test_merged_fix_does_not_wait_for_the_load_of_a_rollback(owner, strategy):
+    roll_back(owner, strategy)
+    assert "merge its gate only if it will serve sooner" in owner.gate_text()
+    assert owner.run_until(lambda: owner.served == "fix") < 12
+    assert (owner.started, owner.answered) == (["bad", "old", "fix"], {"", "fix"})
 
 
 def test_parking_before_the_rollout_ends_leaves_stable_stopped(owner):

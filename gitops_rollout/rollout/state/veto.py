@@ -70,7 +70,10 @@ class Veto:
         return f"{self.describe_values()}, which {self.outcome}{where}{by}{reason}"
 
     def describe_values(self) -> str:
-        return f"the {describe_fields(self.fields) or 'spec'} of {self.revision}"
+        names = describe_fields(self.fields)
+        if len({field.path[-1:] for field in self.fields}) > 1:
+            return f"the changes of {self.revision} ({names})"
+        return f"the {names or 'spec'} of {self.revision}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,4 +95,4 @@ def _flatten(field: Field) -> tuple[str, ...]:
 
 
 def _quote(text: str) -> str:
-    return code_span(break_autolinks(text), 200)
+    return code_span(break_autolinks(text).replace("<!--", "<!\N{WORD JOINER}--"), 200)

@@ -56,8 +56,11 @@ class Fleet:
             for name, earlier in self.after.items()
         }
 
-    def start(self):
+    def write_policies(self):
         self.world.commit({f"{name}/policy.yaml": policy(spec=f"{{{self.fields}}}") for name in self.after})
+
+    def start(self):
+        self.write_policies()
         self.commit(1)
         self.poll_all()
         return self
