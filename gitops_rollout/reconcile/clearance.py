@@ -234,4 +234,5 @@ def _applies(objection: _Objection, state: State, revision: Revision) -> bool:
     # Two pipelines whose checks have failed must not wait for each other.
     if objection.outcome.result is Result.FAILING:
         return not state.has_failed_check
-    return objection.outcome.result is not Result.SKIPPED  # it had passed when it started
+    # It was cleared when it started.
+    return objection.outcome.result is not Result.SKIPPED and not objection.outcome.is_untested

@@ -1,5 +1,6 @@
 """A copy of an earlier release that still runs leaves alone what this release has written."""
 
+import json
 import os
 import subprocess
 import sys
@@ -9,6 +10,7 @@ import pytest
 from gitops_rollout.rollout.state.format_version import FORMAT
 from tests import gitrepo
 from tests.cli.shell import create_team
+from tests.reconcile.support.fleet import with_args
 from tests.reconcile.support.specs import serving
 from tests.upgrade.recordings import RELEASES
 from tests.upgrade.unpacking import unpack_release
@@ -106,3 +108,83 @@ def test_a_resizing_that_an_old_release_began_keeps_its_gate(run_old, tmp_path):
     assert team.gates()
     team.settle()
     assert gitrepo.branches(team.output) == before
+
+
+class Regions:
+    """Staging, and two regions after it. `run` is the release that runs their commands."""
+
+    NAMES = ("staging", "eu", "us")
+
+    def __init__(self, team, run):
+        self.team = team
+        self.run = run
+        pipelines = [
+            {
+                "name": name,
+                "after": [] if name == "staging" else ["staging"],
+                "source": {"url": str(team.source), "paths": [f"specs/{name}"]},
+                "output": {"url": str(team.output), "root": name},
+                "kthena": "main",
+            }
+            for name in self.NAMES
+        ]
+        team.settings.write_text(json.dumps({"pipelines": pipelines}))
+        team.commit({f"{name}/policy.yaml": POLICY % "onNewRevision: Wait" for name in self.NAMES})
+        self.commit(serving(replicas=4, image="engine:1"))
+
+    def upgrade(self):
+        self.run = lambda team, *arguments: team(*arguments)
+        self.run(self.team, "once")
+
+    def commit(self, spec, *names):
+        self.team.commit({f"{name}/chat.yaml": spec for name in names or self.NAMES})
+        self.run(self.team, "once")
+
+    def list_gates(self, name):
+        output = self.team.output
+        return [
+            gate for gate in self.team.gates() if gitrepo.git(output, "diff", f"main...{gate}", "--", name)
+        ]
+
+    def step(self, name):
+        gitrepo.merge(self.team.output, "main", *self.list_gates(name))
+        self.run(self.team, "once")
+
+    def finish(self, name):
+        while self.list_gates(name):
+            self.step(name)
+
+    def read_spec(self, name):
+        return gitrepo.read(self.team.output, "main", f"{name}/serving/chat/capacity/modelserving.yaml")
+
+
+@pytest.mark.parametrize("release", ["b703a9ee"], indirect=True)
+def test_an_abort_of_an_old_release_holds_the_commit_that_was_queued_behind_it(run_old, tmp_path):
+    regions = Regions(create_team(tmp_path), run_old)
+    bad = serving(replicas=4, image="engine:2")
+    regions.commit(bad)
+    regions.finish("staging")
+    regions.step("eu")
+    regions.commit(with_args("--log")(bad))
+    assert run_old(regions.team, "abort", "chat", "--pipeline", "eu").returncode == 0
+    regions.upgrade()
+    for name in regions.NAMES:
+        regions.finish(name)
+    assert ["engine:2" in regions.read_spec(name) for name in regions.NAMES] == [True, False, False]
+    regions.commit(serving(replicas=4, image="engine:3"))
+    for name in regions.NAMES:
+        regions.finish(name)
+        assert "engine:3" in regions.read_spec(name)
+
+
+@pytest.mark.parametrize("release", ["b703a9ee"], indirect=True)
+def test_an_image_that_an_old_release_started_in_one_region_alone_keeps_its_gate(run_old, tmp_path):
+    regions = Regions(create_team(tmp_path), run_old)
+    regions.commit(serving(replicas=4, image="engine:2"), "eu")
+    regions.step("eu")
+    (gate,) = regions.list_gates("eu")
+    regions.upgrade()
+    assert regions.list_gates("eu") == [gate]
+    regions.finish("eu")
+    status = regions.team.json("status", "--pipeline", "eu")["workloads"][0]
+    assert (status["reason"], "engine:2" in regions.read_spec("eu")) == ("Stable", True)
