@@ -57,7 +57,10 @@ def summarize_transition(
     before = published.file.state
     # Each row: (whether it applies, description).
     rows: tuple[tuple[bool, _Summary], ...] = (
-        (before.stable != after.stable, f"complete: {after.stable} is stable"),
+        (
+            before.stable != after.stable and not before.is_replacing_load,
+            f"complete: {after.stable} is stable",
+        ),
         (after.is_postponed > before.is_postponed, f"postpone {before.candidate}: no room"),
         (
             before.candidate is not None and after.candidate is None,

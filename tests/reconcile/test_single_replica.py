@@ -15,6 +15,7 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.rollout.state.timestamps import format_timestamp
+from tests import gitrepo
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner
 
@@ -108,7 +109,7 @@ def test_unapproved_commit_lets_a_load_finish(owner, command):
     assert last.after.stable == last.revision
 
 
-def roll_back(owner, strategy):
+def roll_back(owner, strategy, fix="fix"):
     owner.adopt(
         strategy=strategy, gate="Automatic", **({"capacity": DOWNTIME} if strategy == "Parallel" else {})
     )
@@ -118,7 +119,7 @@ def roll_back(owner, strategy):
     owner.turn(Command(CommandKind.ROLLBACK, immediate=True))
     owner.wait(2)
     owner.answered.clear()
-    owner.write("fix")
+    owner.write(fix)
     owner.wait(3)
 
 
@@ -137,6 +138,20 @@ def test_merged_fix_does_not_wait_for_the_load_of_a_rollback(owner, strategy):
     assert "merge its gate only if it will serve sooner" in owner.gate_text()
     assert owner.run_until(lambda: owner.served == "fix") < 12
     assert (owner.started, owner.answered) == (["bad", "old", "fix"], {"", "fix"})
+
+
+@pytest.mark.parametrize("strategy", ["Parallel", "Recreate"])
+@pytest.mark.parametrize("fix", ["crash", "aborted"])
+def test_bad_fix_in_place_of_a_rollback_ends_on_the_restored_revision(owner, strategy, fix):
+    roll_back(owner, strategy, fix)
+    owner.run_until(lambda: fix in owner.started)
+    if fix == "aborted":
+        owner.turn(Command.ABORT)
+    owner.run_until(lambda: owner.served == "old", merging=False)
+    owner.wait(3)
+    assert (owner.started, owner.answered) == (["bad", "old", fix, "old"], {"", "old"})
+    assert len(owner.cluster().deployments) == 1
+    assert "complete" not in gitrepo.git(owner.output, "log", "-6", "--format=%s", "main")
 
 
 def test_parking_before_the_rollout_ends_leaves_stable_stopped(owner):

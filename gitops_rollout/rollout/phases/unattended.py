@@ -66,7 +66,7 @@ _CLIENTS_AFFECTED = Problem(
 _ROLLBACK_RUNNING = Problem(
     code="ROLLBACK_RUNNING",
     message="the rollback's pods are loading, and this revision follows them: merge its gate only if it will "
-    "serve sooner. If it fails, the revision that was rolled back returns",
+    "serve sooner",
 )
 _OBJECTIONS = {
     ApprovalLoss.ROLLBACK_RUNNING: _ROLLBACK_RUNNING,

@@ -99,9 +99,7 @@ class _State(Protocol):
     @property
     def vetoedOffer(self) -> VetoedOffer | None: ...  # noqa: N802
     @property
-    def stables(self) -> tuple[str, ...]: ...
-    @property
-    def is_replacing_load(self) -> bool: ...
+    def is_replacing_rollback(self) -> bool: ...
 
 
 class ApprovalLoss(Enum):
@@ -194,5 +192,4 @@ class Approvals:
             return ApprovalLoss.VETOED
         if state.affectsClients == state.offered and not state.brokenStable:
             return ApprovalLoss.CLIENTS_AFFECTED
-        is_restoring = state.is_replacing_load and state.candidate in state.stables
-        return ApprovalLoss.ROLLBACK_RUNNING if is_restoring else None
+        return ApprovalLoss.ROLLBACK_RUNNING if state.is_replacing_rollback else None

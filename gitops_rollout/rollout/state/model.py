@@ -666,6 +666,11 @@ class State:
         return self.phase is RolloutPhase.REPLACING and len(self.graphs) > 1
 
     @property
+    def is_replacing_rollback(self) -> bool:
+        """Return whether that candidate is a former stable revision."""
+        return self.is_replacing_load and self.candidate in self.stables
+
+    @property
     def runs_candidate(self) -> bool:
         """Return whether a candidate is published that can still become stable."""
         return self.phase is RolloutPhase.ROLLING_OUT or self.is_replacing_load

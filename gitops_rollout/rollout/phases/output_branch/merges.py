@@ -21,7 +21,7 @@ from gitops_rollout.rollout.allocation.publish import (
 from gitops_rollout.rollout.phases import due_gate, timing, vetoes
 from gitops_rollout.rollout.phases.output_branch import candidate_edits, reverted_approvals
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
-from gitops_rollout.rollout.phases.source_spec import replica_ownership
+from gitops_rollout.rollout.phases.source_spec import replica_ownership, succession
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state import live_groups, rollout_file
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -188,7 +188,7 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     elif gate.partition is None:
         builder = _apply_traffic_gate(inputs, _resume(builder), gate)
     else:
-        builder = _apply_step_gate(inputs, _resume(builder), gate)
+        builder = _apply_step_gate(inputs, _resume(_keep_restored(builder)), gate)
     if is_diverted and builder.rolling_out:
         builder = replace(builder, state=with_diversion(builder.state))
     return replace(builder, state=own_sizes.with_current_counts(inputs.kind, builder.state))
@@ -260,6 +260,30 @@ def _list_former_stables(state: State) -> tuple[str, ...]:
     elif is_rejected:
         stables = stables[stables.index(state.offered) :]
     return tuple(dict.fromkeys(name for name in stables if name != state.offered))[:MAX_FORMER_STABLES]
+
+
+def _keep_restored(builder: PlanBuilder) -> PlanBuilder:
+    """Before a fix replaces a rollback's pods, make their revision stable, so that an abort returns to it.
+
+    That happens only in a downtime, so the former stable has no pods. It leaves as the replaced candidate.
+    """
+    state = builder.state
+    left = state.graph(state.stable)
+    restored = state.graph(state.candidate)
+    if not state.is_replacing_rollback or left is None or restored is None or succession.is_failing(state):
+        return builder
+    no_replicas = dict.fromkeys(restored.replicas or {}, 0)
+    swapped = {
+        restored.revision: replace(restored, replicas=no_replicas, stage=left.stage, stopsStable=False),
+        left.revision: replace(left, stopsStable=restored.stopsStable),
+    }
+    return builder.with_state(
+        stable=restored.revision,
+        candidate=left.revision,
+        stables=_list_former_stables(replace(state, offered=restored.revision)),
+        graphs=tuple(swapped.get(graph.revision, graph) for graph in state.graphs),
+        turns=0,
+    )
 
 
 def _apply_traffic_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
