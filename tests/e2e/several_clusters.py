@@ -11,14 +11,16 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
 from http.server import ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
 
 import pytest
+import requests
 import yaml
 
 from tests.commits.node import CONTROLLERS, Node
@@ -93,6 +95,8 @@ class Cluster:
     started: dict = field(default_factory=dict)
     """When each version first had a pod."""
     served: Counter = field(default_factory=Counter)
+    answers: list = field(default_factory=list)
+    """The version that answered each real request."""
     serving: set = field(default_factory=set)
     last_tick: float = field(default_factory=time.monotonic)
 
@@ -119,14 +123,23 @@ class Cluster:
             failed = 0.3 * count * (version in self.fails)
             self.servers[uid].requests.update(good=count - failed, bad=failed)
             self.served[version] += count
+            self.ask(node.pods[uid])
+
+    def ask(self, pod):
+        """Send one real request. The metrics count many more."""
+        body = {"model": "chat", "prompt": "Hello", "max_tokens": 1}
+        requests.post(f"http://{pod.address}:8000/v1/completions", json=body, timeout=30).raise_for_status()
+        self.answers.append(version_of(pod))
 
     def stop(self, uid):
         server = self.servers.pop(uid)
         server.shutdown()
         server.server_close()
 
-    def runs_only(self, version):
-        return [version_of(pod) for pod in self.node.pods.values()] == [version] * 4
+    def runs_only(self, version, flag=""):
+        pods = self.node.pods.values()
+        has_flag = all(flag in str(pod.manifest["spec"]["containers"][0]["args"]) for pod in pods)
+        return has_flag and [version_of(pod) for pod in pods] == [version] * 4
 
     def list_targets(self):
         for pod in self.node.pods.values():
@@ -166,9 +179,12 @@ class Fleet:
         parts.enter_context(monitoring.serve(folder / "prometheus"))
         self.forge = Forge(parts.enter_context(gitea.serve(folder / "gitea")), folder)
 
-    def push(self, version):
-        self.forge.push_specs({"base/chat.yaml": SPEC.replace("VERSION", str(version))})
-        report(f"pushed version {version}")
+    def push(self, version, *flags):
+        spec = SPEC.replace("VERSION", str(version)).replace(
+            "--port=8000", ", ".join(("--port=8000", *flags))
+        )
+        self.forge.push_specs({"base/chat.yaml": spec})
+        report(" ".join((f"pushed version {version}", *flags)))
 
     def spawn(self, *arguments, **options):
         program = Path(sys.executable).with_name("gitops-rollout")
@@ -249,6 +265,23 @@ class Fleet:
         return printed
 
 
+@contextmanager
+def run_fleet(folder):
+    """Yield three clusters on version 1, which a running service has adopted without a restart."""
+    print(f"\nLogs: {folder}")
+    with ExitStack() as parts:
+        fleet = Fleet(folder, parts)
+        assert FIRST in fleet.initialize()
+        pods = [{*cluster.node.pods} for cluster in fleet.clusters.values()]
+        for name in NAMES:
+            fleet.command("once", "-p", name, check=False)  # it may not apply before the hand-over
+            fleet.command("adopt", "--take", "-p", name)
+        fleet.start_service()
+        fleet.pause(15)
+        assert [{*cluster.node.pods} for cluster in fleet.clusters.values()] == pods
+        yield fleet
+
+
 def shortened(policy):
     policy = re.sub(
         r"\b(soak|warmup): \w+", lambda found: f"{found[1]}: {15 if found[1] == 'soak' else 2}s", policy
@@ -258,20 +291,8 @@ def shortened(policy):
 
 @pytest.mark.timeout(2400)
 def test_revisions_pass_the_clusters_in_order_and_a_bad_one_stops_in_the_first_region(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("clusters")
-    print(f"\nLogs: {folder}")
-    with ExitStack() as parts:
-        fleet = Fleet(folder, parts)
+    with run_fleet(tmp_path_factory.mktemp("clusters")) as fleet:
         staging, first, second = fleet.clusters.values()
-        assert FIRST in fleet.initialize()
-        pods = [{*cluster.node.pods} for cluster in fleet.clusters.values()]
-        for name in NAMES:
-            fleet.command("once", "-p", name, check=False)  # it may not apply before the hand-over
-            fleet.command("adopt", "--take", "-p", name)
-        fleet.start_service()
-        fleet.pause(15)
-        assert [{*cluster.node.pods} for cluster in fleet.clusters.values()] == pods
-
         fleet.push(2)
         fleet.wait_for("version 2 has left staging", lambda: 2 in first.started)
         assert staging.runs_only(2)
@@ -301,3 +322,52 @@ def test_revisions_pass_the_clusters_in_order_and_a_bad_one_stops_in_the_first_r
         fleet.command("promote", "chat", "-p", SECOND, "--to", step, "--override", "--reason", "other GPUs")
         fleet.wait_for(f"an override completes version 3 in {SECOND}", lambda: second.runs_only(3))
         assert first.runs_only(2)
+
+
+@pytest.mark.timeout(2400)
+def test_an_abort_holds_the_commit_queued_behind_it_until_a_fix_reaches_all_clusters(tmp_path_factory):
+    with run_fleet(tmp_path_factory.mktemp("clusters")) as fleet:
+        staging, first, second = fleet.clusters.values()
+        fleet.push(2)
+        fleet.wait_for("version 2 has left staging", lambda: 2 in first.started)
+        fleet.push(2, "--uvicorn-log-level=debug")
+        fleet.wait_for(f"version 2 serves in {FIRST}", lambda: 2 in first.serving)
+        assert "gate retry" in fleet.command("abort", "chat", "-p", FIRST, "--reason", "corrupts tool calls")
+        fleet.wait_for(f"version 2 has left {FIRST}", lambda: first.runs_only(1))
+        pods = {*first.node.pods}
+        answered = len(first.answers)
+
+        fleet.wait_for("the queued commit runs in staging", lambda: staging.runs_only(2, "debug"))
+        fleet.command("wait", "chat", "-p", STAGING, "--timeout", "5m")
+        fleet.pause(45)
+        assert ({*first.node.pods}, {*first.answers[answered:]}) == (pods, {1})
+        assert 2 not in second.started
+        for name in (FIRST, SECOND):
+            assert "corrupts tool calls" in fleet.command("status", "chat", "-p", name)
+
+        fleet.push(3, "--uvicorn-log-level=debug")
+        for cluster in fleet.clusters.values():
+            fleet.wait_for(f"the fix is complete in {cluster.name}", partial(cluster.runs_only, 3))
+        assert {*first.answers[answered:]} == {*second.answers} == {1, 3}
+
+
+@pytest.mark.timeout(2400)
+def test_a_fix_during_a_rollback_gives_the_bad_image_no_traffic_back(tmp_path_factory):
+    with run_fleet(tmp_path_factory.mktemp("clusters")) as fleet:
+        staging, first, second = fleet.clusters.values()
+        # Staging waits for no other pipeline, so there the fix could start at once.
+        (policy,) = fleet.forge.checkout.glob(f"rollout-policies/{STAGING}/*.yaml")
+        assert "onNewRevision: Wait" in policy.read_text()
+        policy.write_text(policy.read_text().replace("onNewRevision: Wait", "onNewRevision: Replace"))
+        fleet.forge._git("add", "rollout-policies")
+        fleet.push(2)
+        fleet.wait_for("version 2 has left staging", lambda: 2 in first.started)
+
+        assert "will serve" in fleet.command("rollback", "chat", "-p", STAGING, "--now")
+        fleet.wait_for("version 1 has all traffic in staging", lambda: staging.serving == {1})
+        assert 2 in map(version_of, staging.node.pods.values())
+        answered = len(staging.answers)
+        fleet.push(3)
+        for cluster in fleet.clusters.values():
+            fleet.wait_for(f"the fix is complete in {cluster.name}", partial(cluster.runs_only, 3))
+        assert {*staging.answers[answered:]} == {*second.answers} == {1, 3}
