@@ -1,4 +1,4 @@
-"""The replica counts of each revision, while the recorded revisions differ in the size of their replicas.
+"""The replica counts of each revision, while some of them do not have the source's.
 
 Like observed counts, they are stored in the accepted controls, so that a change of them is handled like any
 scaling. They are never rendered. `rollout.phases.source_spec.resizing` computes them.
@@ -19,18 +19,20 @@ _KEY = "ownCounts"
 
 @dataclass(frozen=True, slots=True)
 class OwnCounts:
-    """One revision's counts. The other fields are set if the source's replicas have another size."""
+    """One revision's counts. `kept` is set if they do not simply follow the source's."""
 
     replicas: Thresholds
     size: str = ""
-    """A digest of the size in the source."""
+    """A digest of the size in the source, if this revision's replicas have another."""
     kept: Thresholds = field(default_factory=dict)
-    """This revision's counts when the source got that size."""
+    """This revision's counts when the source got that size, or other pods with a lower count."""
     written: Thresholds = field(default_factory=dict)
     """The source's counts at that time. Later ones scale `kept` in proportion."""
+    gives_way: bool = False
+    """Whether stable has only the candidate's counts until that has gone, to make room for it."""
 
     def is_redundant(self, counts: Thresholds) -> bool:
-        """Return whether the revision has the source's `counts`, and had them when the size changed."""
+        """Return whether the revision has the source's `counts`, and had them when its pods changed."""
         current = {name: counts.get(name, DEFAULT_REPLICAS) for name in self.replicas}
         return self.kept == self.written == self.replicas == current
 
@@ -43,6 +45,7 @@ def read_own_counts(controls: Object) -> dict[str, OwnCounts]:
             text(at(entry, "size")),
             _read_numbers(at(entry, "kept")),
             _read_numbers(at(entry, "written")),
+            at(entry, "givesWay") is True,
         )
         for revision, entry in mapping(controls.get(_KEY)).items()
     }
@@ -55,10 +58,12 @@ def _read_numbers(value: Json) -> Thresholds:
 def with_own_counts(controls: Object, by_revision: Mapping[str, OwnCounts]) -> Object:
     stored: Object = {}
     for revision, own in by_revision.items():
-        basis: Object = (
-            {"size": own.size, "kept": {**own.kept}, "written": {**own.written}} if own.size else {}
-        )
-        stored[revision] = {"replicas": {**own.replicas}, **basis}
+        entry: Object = {"replicas": {**own.replicas}}
+        if own.size or own.kept:
+            entry |= {"size": own.size, "kept": {**own.kept}, "written": {**own.written}}
+        if own.gives_way:
+            entry["givesWay"] = True
+        stored[revision] = entry
     return {**controls, _KEY: stored} if stored else without(controls, (_KEY,))
 
 

@@ -1,4 +1,4 @@
-"""The size of a replica: its pods, their GPUs, and the engine's parallelism."""
+"""Compare the replicas of two revisions: their counts, and their size in pods, GPUs and parallelism."""
 
 import hashlib
 import re
@@ -19,6 +19,7 @@ from gitops_rollout.semantics.canonical import canonical_bytes
 _PARALLELISM = re.compile(
     r"(?<![\w-])--?(?:(t|p|d|e)p(?:[-_]size)?|(t|p|d|e)[a-z]+[-_]parallel[-_]size)[= ]+(\d+)"
 )
+_NODE_FIELDS = ("nodeSelector", "affinity")
 
 
 def measure_replicas(spec: Spec) -> Object:
@@ -57,6 +58,13 @@ def scale_count(kept: int, written: int, count: int, gpu_ratio: Fraction) -> int
     return max(scaled, min(kept, ceil(count * gpu_ratio)))
 
 
+def scale_same_size(kept: int, written: int, count: int) -> int:
+    """Scale like `scale_count`, except that taking a decrease back adds no replica."""
+    if written <= min(kept, count):
+        return max(kept, count)
+    return scale_count(kept, written, count, Fraction(1))
+
+
 def _count_replica_gpus(spec: Spec) -> Counter[str]:
     """Count the GPUs of one replica of each component, and under `WHOLE` those of a group."""
     gpus: Counter[str] = Counter()
@@ -76,6 +84,33 @@ def is_resized(kind: Kind, old: Spec, new: Spec) -> bool:
     is_parked = any(has_no_workers(kind, spec.text, spec.controls) for spec in (old, new))
     is_regrouped = bool(changed & roles and changed - roles) and not is_parked
     return is_regrouped and kind.canonical(old.text) != kind.canonical(new.text)
+
+
+def keeps_own_counts(kind: Kind, old: Spec, new: Spec) -> bool:
+    """Return whether `old` keeps its counts if one commit changes it to `new`."""
+    if is_resized(kind, old, new):
+        return True
+    if kind.canonical(old.text) == kind.canonical(new.text) or has_no_workers(kind, new.text, new.controls):
+        return False
+    return lowers_count(kind, old, new, list_counts(kind, new.controls))
+
+
+def lowers_count(kind: Kind, old: Spec, new: Spec, counts: Thresholds) -> bool:
+    """Return whether `counts` take replicas from a component of both revisions that no planner sizes."""
+    before = list_counts(kind, old.controls)
+    names = {WHOLE, *kind.components(old.text).keys() & kind.components(new.text)}
+    names -= kind.planned_components(old.text, old.controls)
+    return any(counts.get(name, DEFAULT_REPLICAS) < before.get(name, DEFAULT_REPLICAS) for name in names)
+
+
+def compete_for_gpus(old: Spec, new: Spec) -> bool:
+    """Return whether a replica of `new` could take the place of one of `old`."""
+    before, after = (
+        {pods.name: [*map(pods.spec.get, _NODE_FIELDS)] for pods in list_pod_sets(spec)}
+        for spec in (old, new)
+    )
+    has_same_nodes = all(before[name] == after[name] for name in before.keys() & after.keys())
+    return has_same_nodes and measure_replicas(old) == measure_replicas(new)
 
 
 def list_changed_counts(old: Thresholds, new: Thresholds) -> set[str]:

@@ -76,7 +76,8 @@ class WorkloadPlanner:
             _stops_other_model=lambda: snapshot._parks_workload,
         )
         if snapshot.change_search is not None:
-            inputs = replace(inputs, search_change=snapshot.change_search.find)
+            search = snapshot.change_search
+            inputs = replace(inputs, search_change=search.find, search_controls=search.find_unscaled_controls)
         if queue_reason:
             hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
             inputs = inputs.with_holds(hold)

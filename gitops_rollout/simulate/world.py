@@ -298,7 +298,7 @@ class World:
         if source.replicas == 0:
             return Fraction()
         if read_own_counts(state.accepted.controls) and source.replicas is None:
-            return Fraction(1)  # the source's count may be that of another size
+            return Fraction(1)  # the source's count may be meant for other pods
         wanted, published = (each.get("replicas") for each in (spec.controls, state.accepted.controls))
         if isinstance(wanted, int) and isinstance(published, int) and wanted < published:
             return Fraction(wanted, published)

@@ -12,8 +12,10 @@ from enum import Enum, auto
 from functools import cache, cached_property
 from typing import assert_never
 
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import BadSettings, RolloutError
+from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.ports import Repository
 from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.source.config_maps import bind_spec_pair, config_map_key
@@ -61,6 +63,27 @@ class ChangeSearch:
         """Return the commit that brought a workload's revision to the branch: the change, or its merge."""
         commit, merge = self._search(key, Aspect.REVISION)
         return merge or commit
+
+    def find_unscaled_controls(self, key: WorkloadKey, since: str) -> Object | None:
+        """Return the controls of the last commit that changed both pods and counts, or else those of `since`.
+
+        A merge counts as one commit. Return None if that commit is out of reach.
+        """
+        kind = self.head.kinds[key.kind]
+        new = self.head
+        try:
+            while not self._is_ancestor(new.commit, since):
+                parents = self.repository.info(new.commit).parents
+                old = self._source_at(parents[0]) if parents else None
+                if old is None or key not in old.specs:
+                    break
+                before, after = (list_counts(kind, source.specs[key].controls) for source in (old, new))
+                if before != after and not self._has_same_revision(old, new, key):
+                    break
+                new = old
+        except (_OutOfReach, OutOfTime, RolloutError, OSError):
+            return None
+        return new.specs[key].controls
 
     def author_of(self, commit: str) -> str:
         """Return the author of a commit that `find` returned; on a hydrated branch, of its dry commit."""

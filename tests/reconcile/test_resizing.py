@@ -1,4 +1,4 @@
-"""A count that comes with replicas of another size applies only to the revisions of that size."""
+"""A count that comes with new pods applies only to them, if it is lower or the replicas have another size."""
 
 import pytest
 import yaml
@@ -6,6 +6,7 @@ import yaml
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import run
+from tests.reconcile.support import services
 from tests.reconcile.support.services import service
 from tests.reconcile.support.world import codes
 
@@ -75,9 +76,10 @@ def finish(world):
 
 
 @both_strategies
-def test_stable_keeps_its_count_and_gets_it_back_from_an_abort_and_a_rollback(world, policy):
+@pytest.mark.parametrize("gpus", [1, 2], ids=["same-size", "larger"])
+def test_stable_keeps_its_count_and_gets_it_back_from_an_abort_and_a_rollback(world, policy, gpus):
     start(world, policy)
-    assert DEFERRED in codes(change(world, 2, 2, gpus=2))
+    assert DEFERRED in codes(change(world, 2, 2, gpus=gpus))
     assert published(world) == {1: 4}
     assert "stable keeps replicas 4" in " ".join(gitrepo.git(world.output, "log", "-1", world.gate()).split())
     merge(world)
@@ -111,11 +113,139 @@ def test_count_of_a_role_waits_for_its_new_instances(world, policy):
 
 
 @both_strategies
-def test_scaling_with_a_new_image_of_the_same_size_needs_no_approval(world, policy):
+@pytest.mark.parametrize(("tag", "groups"), [(1, 2), (2, 6), (2, 0)], ids=["alone", "up", "to-zero"])
+def test_scaling_alone_up_or_to_zero_needs_no_approval(world, policy, tag, groups):
     start(world, policy)
-    assert DEFERRED not in codes(change(world, 2, 2))
-    assert published(world) == {1: 2}
+    assert DEFERRED not in codes(change(world, tag, groups))
+    assert published(world) == {1: groups}
     assert "ownCounts" not in world.read("rollouts/serving/chat/rollout.yaml")
+
+
+@both_strategies
+def test_later_counts_scale_stable_down_in_proportion_and_up_beyond_its_own(world, policy):
+    start(world, policy, chat(1, 8))
+    for groups, stable in ((4, 8), (2, 4), (6, 8), (8, 8), (10, 10), (4, 8), (None, 8)):
+        change(world, 2, groups)
+        assert published(world) == {1: stable}, groups
+
+
+def test_counts_scale_both_revisions_during_the_canary(world):
+    start(world, spec=chat(1, 8))
+    change(world, 2, 4)
+    merge(world)
+    assert published(world) == {1: 8, 2: 2}
+    change(world, 2, 2)
+    assert published(world) == {1: 4, 2: 1}
+    change(world, 2, 10)
+    assert published(world)[1] == 10
+    assert finish(world) == {2: 10}
+
+
+@both_strategies
+@pytest.mark.parametrize("gpus", [1, 2], ids=["same-size", "larger"])
+def test_a_further_revision_lowers_no_count_either(world, policy, gpus):
+    start(world, policy, chat(1, 8))
+    change(world, 2, 4, gpus=gpus)
+    change(world, 3, 2, gpus=gpus)
+    assert published(world) == {1: 8}
+    assert finish(world) == {3: 2}
+
+
+@both_strategies
+def test_revert_leaves_stable_untouched(world, policy):
+    start(world, policy)
+    change(world, 2, 2)
+    assert DEFERRED not in codes(change(world, 1, 4))
+    assert (published(world), world.gates()) == ({1: 4}, [])
+
+
+@both_strategies
+@pytest.mark.parametrize(
+    ("commits", "stable"),
+    [
+        pytest.param([(1, 4), (2, 4)], 4, id="scaled-first"),
+        pytest.param([(2, 8), (2, 4)], 4, id="scaled-afterwards"),
+        pytest.param([(2, 4), (3, 4)], 8, id="pods-twice"),
+        pytest.param([(2, 4), (2, 2)], 4, id="together-and-scaled"),
+    ],
+)
+def test_commits_that_one_pass_sees_count_one_by_one(world, policy, commits, stable):
+    start(world, policy, chat(1, 8))
+    for tag, groups in commits:
+        world.commit({"specs/chat.yaml": chat(tag, groups)})
+    world.settle()
+    assert published(world) == {1: stable}
+    assert finish(world) == dict(commits[-1:])
+
+
+def test_scaling_works_while_a_newer_revision_waits_for_the_rollout(world):
+    start(world, f"{PARALLEL}, onNewRevision: Wait", chat(1, 8))
+    change(world, 2, 8)
+    merge(world)
+    change(world, 3, 4)
+    assert published(world) == {1: 8, 2: 4}
+    change(world, 3, 2)
+    assert published(world) == {1: 4, 2: 2}
+
+
+@both_strategies
+def test_lower_count_of_a_role_waits_for_its_pods(world, policy):
+    start(world, policy, chat(1, 2, instances=4))
+    change(world, 2, 2, instances=3)
+    assert published(world, "instances") == {1: 4}
+    finish(world)
+    assert published(world, "instances") == {2: 3}
+
+
+def list_graph_counts(world):
+    graphs = services.published(world, services.GRAPH)
+    return sorted(
+        (part["name"], part["replicas"]) for graph in graphs for part in graph["spec"]["components"]
+    )
+
+
+def merge_all(world):
+    for _ in range(12):
+        world.later(hours=1)
+        world.settle()
+        if world.gates():
+            merge(world)
+
+
+@pytest.mark.parametrize(
+    "policy", [f"{PARALLEL}, route: Service/chat-frontend", "strategy: Whole"], ids=["parallel", "whole"]
+)
+def test_higher_count_waits_together_with_a_lower_one(world, policy):
+    files = {"chat": services.graph(frontends=1, workers=4), "policy": rollout(policy).replace("ms/", "dgd/")}
+    world.commit({f"specs/{name}.yaml": text for name, text in files.items()})
+    world.settle()
+    world.commit({"specs/chat.yaml": services.graph("engine:2", frontends=2, workers=2)})
+    world.settle()
+    assert list_graph_counts(world) == [("Frontend", 1), ("Worker", 4)]
+    merge_all(world)
+    assert list_graph_counts(world) == [("Frontend", 2), ("Worker", 2)]
+
+
+def test_one_replica_fewer_keeps_the_steps_in_place(world):
+    start(world, "steps: [1, 50%, 100%]")
+    change(world, 2, 3)
+    partitions = []
+    while "complete" not in world.gate():
+        merge(world)
+        spec = yaml.safe_load(world.read("rollouts/serving/chat/capacity/modelserving.yaml"))["spec"]
+        rolling = spec.get("rolloutStrategy", {}).get("rollingUpdateConfiguration", {})
+        partitions.append((spec["replicas"], rolling.get("partition", 0)))
+    assert partitions == [(3, 2), (3, 1), (3, 0)]
+
+
+def test_single_new_replica_without_surge_gets_the_gpu_that_its_count_frees(world):
+    start(world, f"{PARALLEL}, capacity: {{maxSurge: 0, maxUnavailable: 1}}", chat(1, 2))
+    change(world, 2, 1)
+    assert published(world) == {1: 2}
+    merge(world)
+    assert sum(published(world).values()) <= 2
+    world.poll(Command.ABORT)
+    assert finish(world) == {1: 2}
 
 
 @both_strategies
@@ -197,9 +327,10 @@ def autoscaler(kind, low, high):
 
 
 @pytest.mark.parametrize("kind", ["HorizontalPodAutoscaler", "ScaledObject", "AutoscalingPolicy"])
-def test_limits_of_an_autoscaler_wait_for_the_new_size(world, kind):
+@pytest.mark.parametrize(("gpus", "raised"), [(1, 8), (4, 12)], ids=["same-size", "larger"])
+def test_limits_of_an_autoscaler_wait_for_the_new_pods(world, kind, gpus, raised):
     def commit(low, high):
-        files = {"chat": chat(2, None, gpus=4), "scaler": yaml.safe_dump(autoscaler(kind, low, high))}
+        files = {"chat": chat(2, None, gpus=gpus), "scaler": yaml.safe_dump(autoscaler(kind, low, high))}
         world.commit({f"specs/{name}.yaml": text for name, text in files.items()})
         return world.settle()
 
@@ -213,19 +344,33 @@ def test_limits_of_an_autoscaler_wait_for_the_new_size(world, kind):
     assert "EDIT_DEFERRED" in codes(commit(1, 2))
     assert has_limits(4, 8)
     commit(1, 3)
-    assert has_limits(4, 12)
+    assert has_limits(4, raised)
     merge(world)
     assert has_limits(1, 3)
     world.poll(Command.ABORT)
     finish(world)
-    assert has_limits(4, 12)
+    assert has_limits(4, raised)
     world.poll(Command.RETRY)
     finish(world)
     assert has_limits(1, 3)
 
 
-def test_diff_says_which_counts_and_limits_wait(tmp_path):
-    for name, spec, limits in (("old", chat(1, 4), (4, 8)), ("new", chat(2, 1, gpus=4), (1, 2))):
+@pytest.mark.parametrize(("tag", "limits"), [(1, (1, 2)), (2, (6, 10))], ids=["alone", "up"])
+def test_limits_that_change_alone_or_rise_apply_at_once(world, tag, limits):
+    def dump(*limits):
+        return yaml.safe_dump(autoscaler("HorizontalPodAutoscaler", *limits))
+
+    start(world, f"{IN_PLACE}, replicasFrom: Cluster", chat(1, None), scaler=dump(4, 8))
+    world.commit({"specs/chat.yaml": chat(tag, None), "specs/scaler.yaml": dump(*limits)})
+    world.settle()
+    (path,) = (path for path in world.tree() if "/_others/horizontal" in path)
+    spec = yaml.safe_load(world.read(path))["spec"]
+    assert (spec["minReplicas"], spec["maxReplicas"]) == limits
+
+
+@pytest.mark.parametrize(("gpus", "added"), [(1, "1 GPU"), (4, "4 GPUs")], ids=["same-size", "larger"])
+def test_diff_says_which_counts_and_limits_wait(tmp_path, gpus, added):
+    for name, spec, limits in (("old", chat(1, 4), (4, 8)), ("new", chat(2, 1, gpus=gpus), (1, 2))):
         scaler = yaml.safe_dump(autoscaler("HorizontalPodAutoscaler", *limits))
         (tmp_path / name).mkdir()
         (tmp_path / name / "chat.yaml").write_text("---\n".join((spec, rollout(PARALLEL), scaler)))
@@ -233,7 +378,7 @@ def test_diff_says_which_counts_and_limits_wait(tmp_path):
     text = " ".join(result.out.split())
     assert "stable keeps replicas 4 until the new revision takes over" in text
     assert "keeps 4 to 8 replicas" in text
-    assert "up to 1 pod and 4 GPUs are ADDED" in text
+    assert f"up to 1 pod and {added} are ADDED" in text
 
 
 def test_scaling_up_in_mid_rollout_gives_stable_only_its_share(world):

@@ -1,4 +1,4 @@
-"""One commit changes the GPUs of a replica and the count, so that both revisions need the same GPUs."""
+"""One commit changes the pods and the count: for replicas of another size, or for fewer of the same."""
 
 from datetime import timedelta
 from itertools import takewhile
@@ -31,11 +31,11 @@ SCENARIOS = {
 SIZES = [(6, 2), (2, 4), (2, 3)]
 
 
-def start(kind, policy, spare_gpus, old, new):
+def start(kind, policy, spare_gpus, old, new, *, is_resized=True):
     gpus = lcm(old, new)
     manifests = {
-        BEFORE: sized_manifest(kind, "a", old, gpus // old),
-        AFTER: sized_manifest(kind, "b", new, gpus // new),
+        BEFORE: sized_manifest(kind, "a", old, gpus // old if is_resized else 1),
+        AFTER: sized_manifest(kind, "b", new, gpus // new if is_resized else 1),
     }
     names = dict.fromkeys(manifests, "workload.yaml")
     return prepare(
@@ -64,6 +64,27 @@ def test_abort_restores_the_count_of_stable(scenario, old, new, weight):
     snapshots = play(simulation, abort_at=weight)
     assert_ends_on(simulation, snapshots[0].state.stable)
     assert count_decode(snapshots[-1]) == old
+
+
+@pytest.mark.parametrize("is_full", [False, True], ids=["roomy", "full"])
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_fewer_replicas_load_once_each_even_if_only_stable_has_room_for_them(scenario, is_full):
+    kind, policy, spare_gpus = SCENARIOS[scenario]
+    simulation = start(kind, policy, 0 if is_full else spare_gpus, 6, 2, is_resized=False)
+    snapshots = play(simulation)
+    assert_ends_on(simulation, next(filter(None, (snapshot.state.offered for snapshot in snapshots))))
+    assert count_decode(snapshots[-1]) == 2
+    assert simulation.world.meter.model_loads == (4 if kind == "graph" else 2)
+
+
+@pytest.mark.parametrize("is_full", [False, True], ids=["roomy", "full"])
+@pytest.mark.parametrize("scenario", ["parallel", "surge", "no-surge", "graph", "in-place"])
+def test_abort_takes_a_lower_count_back(scenario, is_full):
+    kind, policy, spare_gpus = SCENARIOS[scenario]
+    simulation = start(kind, policy, 0 if is_full else spare_gpus, 6, 2, is_resized=False)
+    snapshots = play(simulation, abort_at=30)
+    assert_ends_on(simulation, snapshots[0].state.stable)
+    assert count_decode(snapshots[-1]) == 6
 
 
 @pytest.mark.parametrize(("old", "new"), [(4, 1), (1, 4)])

@@ -5,6 +5,6 @@ describes both revisions.
 
 Four modules each know one family of objects: `services` (Services and InferencePools), `policies` (network
 policies), `meshes` (Istio and Linkerd) and `keys` (Secrets and ConfigMaps). `limits` keeps an autoscaler's
-range for replicas of another size. `forecast` predicts the deferred edits from two commits, and `messages`
+range for a revision with other pods. `forecast` predicts the deferred edits from two commits, and `messages`
 describes them.
 """

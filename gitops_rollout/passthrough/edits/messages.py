@@ -33,10 +33,11 @@ def build_hold(kept: KeptField) -> Hold:
 
 def _describe_kept(kept: KeptField) -> str:
     if limits := kept.limits:
+        cause = "has limits for replicas of another size" if limits.size else "got lower limits with new pods"
+        effect = "by the same factor" if limits.size else "too"
         return (
-            f"{kept.title} has limits for replicas of another size, so it keeps {limits.own.minimum} to "
-            f"{limits.own.maximum} replicas while it scales {kept.revision}. A later edit of the limits "
-            "changes these by the same factor"
+            f"{kept.title} {cause}, so it keeps {limits.own.minimum} to {limits.own.maximum} replicas while "
+            f"it scales {kept.revision}. A later edit of the limits changes these {effect}"
         )
     if kept.keeping is Keeping.KEYS:
         remote = ". Keep its remote value too, or the whole Secret stops refreshing"

@@ -102,7 +102,7 @@ class AutoscalerRewriter:
         return targets.with_source_spec(result, written) if in_rollout or result != written else written
 
     def _find_limits(self, namespace: str, autoscaler: Object, target: Target) -> Limits | None:
-        """Return the limits of the revision that a target scales, if the source's are for another size."""
+        """Return the limits of the revision that a target scales, if the source's are for other pods."""
         place = (autoscaler.get("kind"), at(autoscaler, "metadata", "name"), target.field)
         for key, _ in _possible_workloads(target.namespace or namespace, target):
             if key in self.snapshot.workload_kinds and (state := self._state(key)):

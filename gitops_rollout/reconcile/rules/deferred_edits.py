@@ -22,7 +22,7 @@ from gitops_rollout.passthrough.reference_index import parse_object
 from gitops_rollout.reconcile.objects.passthrough import object_path
 from gitops_rollout.reconcile.rules.surroundings import GitView
 from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.phases.source_spec.resizing import find_last_source
+from gitops_rollout.rollout.phases.source_spec.resizing import find_last_source, needs_room_of_stable
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
 from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
@@ -180,8 +180,20 @@ class _FieldFinder:
         old, new = (history.spec(spec.key, text, spec.controls) for text in (revision.text, spec.text))
         last = find_last_source(self.before, history)
         is_new_size = last is None or measure_replicas(replace(new, text=last.text)) != measure_replicas(new)
+        kind = self.inputs.kind
+        state = self.plan.state
+        gives_way = None
+        if revision.id == state.stable and state.candidate is not None:
+            gives_way = needs_room_of_stable(self.inputs, state, history)
         return find_kept_limits(
-            self.inputs.kind, revision.id, (old, new), edit, recorded, is_new_size=is_new_size
+            kind,
+            revision.id,
+            (old, new),
+            edit,
+            recorded,
+            is_new_size=is_new_size,
+            has_new_pods=last is None or kind.canonical(last.text) != kind.canonical(spec.text),
+            gives_way=gives_way,
         )
 
     def _is_needed(self, kept: KeptField) -> bool:

@@ -116,7 +116,7 @@ def refuse_controls(
     if verdict is None:
         # The rest of the spec stays, because a rollback records the revision that the source wants.
         controls = inputs.kind.retain(spec.controls, accepted, set(inputs.kind.components(spec.text)))
-        if read_own_counts(rendered.state.accepted.controls):  # the accepted counts may be of another size
+        if read_own_counts(rendered.state.accepted.controls):  # the accepted counts may be for other pods
             controls = with_listed_counts(inputs.kind, controls, list_counts(inputs.kind, spec.controls))
         return replace(inputs, desired=replace(inputs.desired, spec=replace(spec, controls=controls)))
     if not verdict.refusal:

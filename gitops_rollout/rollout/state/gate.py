@@ -16,7 +16,7 @@ from gitops_rollout.api.policy.policy import STEP_ALL, GateMode, Step
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
-from gitops_rollout.kinds.own_counts import revision_controls
+from gitops_rollout.kinds.own_counts import read_own_counts, revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX as TRAFFIC_SUFFIX  # noqa: PLC0414
@@ -258,10 +258,19 @@ def _single_step_reason(kind: Kind, state: State) -> str:
         return "Recreate stops stable before the candidate starts"
     if state.stops_stable_first:
         return "a worker has no replica to give up, so stable stops before the candidate starts"
-    has_own_limits = any(kept.limits and kept.revision == state.stable for kept in state.kept)
-    if not is_parallel(state.strategy) and (has_own_limits or changes_counts(kind, state, state.stable)):
+    if not is_parallel(state.strategy) and _changes_size_and_count(kind, state):
         return "the new replicas have another size and count, and one object has only one count"
     return kind.guarantees(state.accepted.controls).single_step_reason
+
+
+def _changes_size_and_count(kind: Kind, state: State) -> bool:
+    if any(kept.limits and kept.limits.size and kept.revision == state.stable for kept in state.kept):
+        return True
+    if not changes_counts(kind, state, state.stable):
+        return False
+    by_revision = read_own_counts(state.accepted.controls)
+    revisions = (state.stable, state.offered or state.candidate)
+    return any(own.size for revision, own in by_revision.items() if revision in revisions)
 
 
 def changes_counts(kind: Kind, state: State, running: str) -> bool:

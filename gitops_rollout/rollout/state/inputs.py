@@ -296,6 +296,8 @@ class PlanInput:
     """The probes that are still running during a downtime, and whose first answers were sound."""
     _stops_other_model: Callable[[], bool] = field(default=lambda: False, compare=False)
     """Returns whether this pass scales another workload to zero. It reads all specs, so it is lazy."""
+    search_controls: Callable[[WorkloadKey, str], Object | None] | None = field(default=None, compare=False)
+    """Returns the controls that came with the source's pods, without the scaling since a given commit."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:

@@ -20,7 +20,7 @@ class Keeping(StrEnum):
     ENCRYPTED = "encrypted"
     """It lists keys of a file that cannot be edited, so the whole file stays as it is published."""
     LIMITS = "limits"
-    """It is an autoscaler's range for replicas of another size: while the autoscaler scales its revision."""
+    """It is an autoscaler's range from before the pods changed: while the autoscaler scales its revision."""
 
 
 class Limits(NamedTuple):

@@ -1,4 +1,4 @@
-"""Size a rollout whose revisions have different replica counts, because their replicas differ in size.
+"""Size a rollout whose revisions have different replica counts.
 
 The accepted controls have the counts of one revision, `counted_revision`, and partitions are in its replicas.
 Under the parallel strategy that is the new revision, and `Sizes` converts to stable's replicas by their share
@@ -22,7 +22,7 @@ def controls_of(kind: Kind, state: State, revision: str | None) -> Object:
 
 
 def stable_counts(kind: Kind, state: State) -> Thresholds:
-    """Return stable's full size. The source's counts may be meant for replicas of another size."""
+    """Return stable's full size. The source's counts may be meant for other pods."""
     return kind.counts(controls_of(kind, state, state.stable))
 
 

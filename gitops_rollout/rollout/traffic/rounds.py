@@ -13,7 +13,7 @@ from collections.abc import Collection, Mapping
 
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.allocation.describe import describe_budget
@@ -30,7 +30,7 @@ from gitops_rollout.rollout.state.room_use import RoomUse
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
 from gitops_rollout.rollout.strategies.pacing import is_later_round
-from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
+from gitops_rollout.rollout.strategies.parallel import downtime, no_surge, sizing
 from gitops_rollout.rollout.strategies.parallel.next_gate import step_move
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -63,6 +63,12 @@ def count_round(kind: Kind, state: State) -> dict[str, int]:
     else:
         sizes = {name: scope.max_unavailable for name, scope in kind.ordinal_scopes(controls).items()}
     return {name: max(1, sizes.get(name, 1)) for name in state.partition or ()}
+
+
+def is_forced_to_surge(kind: Kind, state: State, candidate: Spec) -> bool:
+    """Return whether the policy forbids surge, but the candidate has too few replicas for rounds."""
+    policy = state.accepted.parsed_policy
+    return policy.capacity.forbids_surge and bool(downtime.undividable_workers(kind, candidate, policy))
 
 
 def rounds_step_up(state: State, gate: Gate) -> bool:

@@ -272,7 +272,7 @@ INVARIANTS = (
     ),
     Invariant(
         "counts-wait-for-their-pods",
-        "stable keeps its count when a commit changes the size and the count of the replicas",
+        "stable keeps its count when a commit changes the pods and lowers the count, or changes their size",
         commits.counts_wait_for_their_pods,
         excuses=(Excuse.REWOUND, Excuse.OUTDATED_STATE),
     ),

@@ -463,7 +463,7 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
 
 
 def counts_wait_for_their_pods(change: CommitChange) -> str:
-    """Check that stable alone has the counts of the manifest whose replicas have its pods and GPUs."""
+    """Check that stable alone has its own manifest's counts, if the other's are lower or for another size."""
     kind = change.kind
     state = change.after.state
     if state is None or state.candidate is not None or state.planned:
@@ -475,16 +475,27 @@ def counts_wait_for_their_pods(change: CommitChange) -> str:
         parts = kind.footprint(replace(spec, controls={}), Verdict.NEW)
         return frozenset((part.pods, part.gpus) for part in parts if part.gpus)
 
-    written = {measure(spec): spec.controls for spec in change.context.unscaled_specs}
-    for manifest in change.after.workloads if len(written) > 1 else ():
+    specs = change.context.unscaled_specs
+    written = {measure(spec): spec.controls for spec in specs}
+    for manifest in change.after.workloads if specs else ():
         published = kind.observed.read(manifest.value)
         if published is None or change.revision_of(manifest) != state.stable:
             continue
+        is_first = kind.canonical(change.revision_specs.get(state.stable, {})) == kind.canonical(
+            specs[0].text
+        )
         for read_counts in (kind.written_counts, kind.git_owned_counts):
-            own = read_counts(written.get(measure(published), {}))
+            own = read_counts(written.get(measure(published), {})) if len(written) > 1 else {}
+            least = (
+                read_counts(specs[0].controls)
+                if is_first and all(read_counts(specs[1].controls).values())
+                else {}
+            )
             for name, count in read_counts(published.controls).items():
                 if count != own.get(name, count):
                     return f"{state.stable} has {count} replicas, but {own[name]} were written for its size"
+                if count < least.get(name, count):
+                    return f"{state.stable} has {count} replicas, but {least[name]} were written for its pods"
     return ""
 
 

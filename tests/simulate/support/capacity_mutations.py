@@ -49,7 +49,21 @@ def _run_resizing(_policy):
     return simulation.world
 
 
+def _run_with_fewer_replicas(_policy):
+    policy = {"strategy": "Parallel", "renames": "Accepted"}
+    simulation = prepare(build_source("chat", "serving", 4, policy, new_replicas=2), 4)
+    play(simulation)
+    return simulation.world
+
+
 CAPACITY_MUTATIONS = {
+    "a lower count reaches stable before its pods": Mutation(
+        resizing,
+        "lowers_count",
+        lambda _: lambda *_arguments: False,
+        SENTENCES["counts-wait-for-their-pods"],
+        script=_run_with_fewer_replicas,
+    ),
     "all replicas count as one size": Mutation(
         resizing._Resizer,
         "compute",

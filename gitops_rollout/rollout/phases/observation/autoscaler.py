@@ -184,7 +184,7 @@ def _resize(inputs: PublishedPlanInput, builder: PlanBuilder, record: Autoscalin
             total, demand = _estimate_during_steps(state, name, old_demand, old_total, live)
         if own and new:
             own_totals[name] = old_own.get(name, total) if is_moved else total
-            total = total if is_moved else _convert_total(total, own, new)
+            total = total if is_moved else _convert_total(state, total, own, new)
         totals[name] = total
         demands[name] = demand
     builder = builder.with_state(autoscaling=replace(record, components=demands))
@@ -196,9 +196,11 @@ def _resize(inputs: PublishedPlanInput, builder: PlanBuilder, record: Autoscalin
     return _scale_step(inputs, builder, controls)
 
 
-def _convert_total(total: int, own: Limits, new: Limits) -> int:
-    """Return the new replicas that do the work of stable's. The two maximums show how they compare."""
-    converted = -(-total * new.maximum // max(own.maximum, 1))
+def _convert_total(state: State, total: int, own: Limits, new: Limits) -> int:
+    """Return the new replicas that do the work of stable's. The maximums show how two sizes compare."""
+    revisions = (state.stable, state.candidate or state.offered)
+    is_resized = any(kept.limits and kept.limits.size for kept in state.kept if kept.revision in revisions)
+    converted = -(-total * new.maximum // max(own.maximum, 1)) if is_resized else total
     return max(min(converted, new.maximum), new.minimum, 1)
 
 

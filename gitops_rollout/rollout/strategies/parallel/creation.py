@@ -24,7 +24,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import deletion_labels
-from gitops_rollout.kinds.replica_size import is_resized
+from gitops_rollout.kinds.replica_size import keeps_own_counts
 from gitops_rollout.kinds.worker_counts import stopped_workers
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -176,7 +176,7 @@ def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
     order = _IN_PARALLEL
     warning_text = _ADDED
     if policy is not None and policy.capacity.forbids_surge and not router_only_components:
-        sides = (old, new) if is_resized(kind, old, new) else (new,)
+        sides = (old, new) if keeps_own_counts(kind, old, new) else (new,)
         if not any(downtime.undividable_workers(kind, side, policy) for side in sides):
             order = "started as the old ones stop"
             warning_text = _REPLACED

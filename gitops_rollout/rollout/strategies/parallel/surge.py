@@ -14,7 +14,7 @@ from gitops_rollout.api.workload import WHOLE, Spec
 from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
 from gitops_rollout.kinds.own_counts import OwnCounts, list_counts, with_own_counts
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.replica_size import is_resized
+from gitops_rollout.kinds.replica_size import keeps_own_counts
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision
 from gitops_rollout.rollout.allocation import limits
@@ -56,7 +56,7 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
         totals = observed_counts(new.controls) | {name: kind.counts(new.controls)[name] for name in planned}
         new = replace(new, controls=with_observed_counts(new.controls, totals))
     controls = new.controls
-    if is_resized(kind, old, new):
+    if keeps_own_counts(kind, old, new):
         sides = {_OLD: old.controls, _NEW: new.controls}
         own = {name: OwnCounts(list_counts(kind, each)) for name, each in sides.items()}
         controls = with_own_counts(controls, own)

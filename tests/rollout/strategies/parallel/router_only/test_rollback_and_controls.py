@@ -121,6 +121,17 @@ def test_scaling_routers_keeps_the_percentage_of_the_step() -> None:
     assert stage.sizes == {OLD: {**SIZES, "Frontend": 2}, NEW: {"Frontend": 2}}
 
 
+def test_lower_count_of_shared_workers_applies_once_the_new_routers_are_stable() -> None:
+    fewer = {**SIZES, "Prefill": 2}
+    stage = attached().source(graph(NEW, sizes=fewer)).settle()
+    while stage.gate is not None:
+        assert stage.sizes[OLD]["Prefill"] == SIZES["Prefill"]
+        stage.merge()
+    assert stage.sizes == {OLD: {**fewer, "Frontend": 0}, NEW: {"Frontend": 2}}
+    stage.source(graph(NEW, sizes={**SIZES, "Prefill": 3})).settle()
+    assert stage.sizes[OLD]["Prefill"] == 3
+
+
 def test_a_paused_worker_holds_no_router() -> None:
     paused: Object = {"components": [{"name": "Decode", "paused": True}]}
     assert mid_rollout("canary").source(graph(NEW, rollout=paused)).settle().gate is not None
