@@ -28,8 +28,8 @@ class OwnCounts:
     """This revision's counts when the source got that size, or other pods with a lower count."""
     written: Thresholds = field(default_factory=dict)
     """The source's counts at that time. Later ones scale `kept` in proportion."""
-    gives_way: bool = False
-    """Whether stable has only the candidate's counts until that has gone, to make room for it."""
+    full: Thresholds = field(default_factory=dict)
+    """If stable has lowered `replicas` to make room for a candidate, the counts that it gets back."""
 
     def is_redundant(self, counts: Thresholds) -> bool:
         """Return whether the revision has the source's `counts`, and had them when its pods changed."""
@@ -45,7 +45,7 @@ def read_own_counts(controls: Object) -> dict[str, OwnCounts]:
             text(at(entry, "size")),
             _read_numbers(at(entry, "kept")),
             _read_numbers(at(entry, "written")),
-            at(entry, "givesWay") is True,
+            _read_numbers(at(entry, "full")),
         )
         for revision, entry in mapping(controls.get(_KEY)).items()
     }
@@ -61,10 +61,21 @@ def with_own_counts(controls: Object, by_revision: Mapping[str, OwnCounts]) -> O
         entry: Object = {"replicas": {**own.replicas}}
         if own.size or own.kept:
             entry |= {"size": own.size, "kept": {**own.kept}, "written": {**own.written}}
-        if own.gives_way:
-            entry["givesWay"] = True
+        if own.full:
+            entry["full"] = {**own.full}
         stored[revision] = entry
     return {**controls, _KEY: stored} if stored else without(controls, (_KEY,))
+
+
+def with_full_counts(controls: Object) -> Object:
+    """Give every revision back the replicas that it has stopped to make room for a candidate."""
+    by_revision = read_own_counts(controls)
+    restored = {
+        revision: replace(own, replicas=own.full, full={})
+        for revision, own in by_revision.items()
+        if own.full
+    }
+    return with_own_counts(controls, by_revision | restored) if restored else controls
 
 
 def list_counts(kind: Kind, controls: Object) -> dict[str, int]:

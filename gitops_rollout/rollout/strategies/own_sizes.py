@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.kinds.own_counts import revision_controls
+from gitops_rollout.kinds.own_counts import revision_controls, with_full_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation import model
 from gitops_rollout.rollout.state.model import RESTORING_STEP, State
@@ -41,7 +41,8 @@ def counted_revision(kind: Kind, state: State) -> str:
 
 def with_current_counts(kind: Kind, state: State) -> State:
     """Return the state with the counts of `counted_revision` in the accepted controls."""
-    controls = controls_of(kind, state, counted_revision(kind, state))
+    controls = state.accepted.controls if state.candidate else with_full_counts(state.accepted.controls)
+    controls = revision_controls(kind, controls, counted_revision(kind, state))
     if controls is state.accepted.controls:
         return state
     return replace(state, accepted=replace(state.accepted, controls=controls))

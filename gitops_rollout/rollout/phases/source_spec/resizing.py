@@ -310,13 +310,13 @@ class _Resizer:
         state = builder.state
         if state.candidate is None or not own.kept:
             return own
-        had_given_way = self._recorded.get(state.stable, own).gives_way
+        had_given_way = self._recorded.get(state.stable, own).full
         if not had_given_way and not needs_room_of_stable(inputs, state, builder.history):
             return own
         candidate = builder.history[state.candidate]
         counts = self._follow_source(candidate, self._read_spec(candidate)).replicas
         replicas = {name: min(count, counts.get(name, count)) for name, count in own.replicas.items()}
-        return replace(own, replicas=replicas, gives_way=True)
+        return replace(own, replicas=replicas, full=own.replicas)
 
     def _keep_dropped(self, own: OwnCounts, old: Spec) -> OwnCounts:
         """Deleting the line with a count is no request to scale."""
@@ -341,7 +341,7 @@ class _Resizer:
         """Return the counts from which a revision's own follow. They are empty if it has the source's."""
         kind = self.inputs.kind
         source = self.source
-        recorded = replace(self._recorded.get(revision.id, OwnCounts({})), gives_way=False)
+        recorded = replace(self._recorded.get(revision.id, OwnCounts({})), full={})
         size = measure_replicas(source)
         last = self._last_source
         if size == measure_replicas(old):
