@@ -185,7 +185,7 @@ def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
         settings = replace(settings, cache=str(options.cache))
     selections = []
     for name in (pipeline.name for pipeline in pipelines):
-        pipeline = select_pipeline(settings, name)
+        pipeline = replace(select_pipeline(settings, name), is_selected=options.pipeline is not None)
         if options.kthena is not None:
             pipeline = replace(pipeline, kthena=parse_kthena_option(options.kthena))
         if options.dynamo is not None:

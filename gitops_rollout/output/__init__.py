@@ -11,4 +11,5 @@ never push. The subpackage `render` produces the files.
 `commit_message` words a pass's commits, with a `change_summary` for each workload. `attempts` reads how
 earlier attempts went, and `object_names` identifies published objects. `dropped_folders` records source
 folders that lost their last reference. `unrecorded_coordination` completes the revisions of earlier releases.
+`other_roots` finds the outputs of other pipelines on the branch.
 """

@@ -42,6 +42,7 @@ from gitops_rollout.pipeline.connections import (
 )
 from gitops_rollout.pipeline.diagnosis import check_forge, with_recorded_failures
 from gitops_rollout.pipeline.other_pipelines import OtherClones, RecordReader
+from gitops_rollout.pipeline.unowned_roots import UnownedRoots
 from gitops_rollout.pipeline.wiring import Commands, PipelineParts, is_urgent
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
 from gitops_rollout.reconcile.pass_cache import (
@@ -335,7 +336,7 @@ class PipelineRunner(PipelineParts):
         # A result with unpublished commits is not cached: they exist only in this clone.
         if report.had_nothing_to_push and not report.idle:
             self._save_pass_cache(report, cache, now)
-        return report if report.idle else self._with_open_gates(report)
+        return self._with_unowned_roots(report if report.idle else self._with_open_gates(report))
 
     def preview_commit(self, now: datetime, commit: str) -> Report:
         """Report what the next pass would do if the source were at `commit`, which need not be pushed."""
@@ -427,7 +428,13 @@ class PipelineRunner(PipelineParts):
 
     def _with_settings_problems(self, report: Report) -> Report:
         problems = (*report.problems, *(self.schemas.problems if self.schemas else ()))
-        return _with_warnings(replace(report, problems=problems), self.pipeline.origin.warnings)
+        report = _with_warnings(replace(report, problems=problems), self.pipeline.origin.warnings)
+        return self._with_unowned_roots(report)
+
+    def _with_unowned_roots(self, report: Report) -> Report:
+        cache_path = self.pass_cache_file.with_name("roots.json")
+        roots = UnownedRoots(self.settings, self.pipeline, self.output, self.committer, cache_path)
+        return _with_warnings(report, roots.list_warnings(report.output_commit))
 
     def _dry_run(self, cache: PassCache, commands: Commands | None = None) -> Reconciler:
         return self._reconciler(

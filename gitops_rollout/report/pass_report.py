@@ -25,6 +25,7 @@ from gitops_rollout.rollout.state.external_checks import CheckState, ExternalChe
 from gitops_rollout.rollout.state.facts import Answer, FactType, Finding
 from gitops_rollout.rollout.state.model import State
 
+ROOT_UNOWNED = "ROOT_UNOWNED"
 ROUTINE_NOTES = frozenset({"PROVEN", "ROLLED_BACK_NOW", "BASELINE", "DRAINS_FIRST", "RETURNING", "PROMOTED"})
 """Codes of the notes that report a success or an ordinary step. All other notes are warnings."""
 _LASTING_NOTES = (

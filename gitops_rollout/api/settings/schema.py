@@ -107,6 +107,9 @@ class OutputModel(StrictModel):
     root: Root = Field(
         default="rollouts", description="The folder that the service writes; rollouts by default."
     )
+    foreign_roots: list[Root] = Field(
+        default=[], description="Folders of the branch that other installations write; none by default."
+    )
     flux: bool = Field(
         default=False, description="List each folder of the output for Flux; false by default."
     )
@@ -450,6 +453,7 @@ def _build_pipeline(model: PipelineModel) -> Pipeline:
             credentials_from_model(model.credentials.output),
             output.flux,
             output.ca_file or _inherited_ca_file(model, output.url),
+            tuple(output.foreign_roots),
         ),
         default_namespace=model.default_namespace,
         default_policy=model.default_policy,

@@ -107,6 +107,8 @@ class OutputSettings:
     """Whether to list each folder under `_flux`, so that Flux applies it separately."""
     ca_file: str | None = None
     """The certificate authority that git trusts for this URL; None: the system's."""
+    foreign_roots: tuple[str, ...] = ()
+    """The folders of the branch that installations with other settings write."""
 
     @property
     def branch_and_root(self) -> str:
@@ -321,6 +323,8 @@ class Pipeline:
     """The cluster in which Flux or Argo CD runs; None: `cluster`."""
     watched: tuple[str, ...] = ()
     """The pipelines before and beside it, which follow from every pipeline's `after`."""
+    is_selected: bool = field(default=False, compare=False, repr=False)
+    """Whether `--pipeline` names it, so that the command runs no other."""
 
     @property
     def label(self) -> str:

@@ -110,6 +110,10 @@ def is_user_file(raw: bytes | None) -> bool:
     return raw is not None and not raw.startswith(GENERATED_HEADER.encode())
 
 
+def is_generated_attributes(raw: bytes | None) -> bool:
+    return raw is not None and raw.startswith(_GENERATED)
+
+
 @lru_cache(256)
 def _read_names(kustomization: bytes | None) -> frozenset[str]:
     return frozenset(listed_resources(kustomization))

@@ -71,7 +71,11 @@ class Dashboard:
     def list_page(self, _request: Request) -> Response:
         """Render the rollouts that match the query parameters, failures first."""
         overview = build_overview(self._rows(), Filter.from_query(_request.query_params), self.board.after)
-        context = {"overview": overview, "failures": self.board.current_failures()}
+        context = {
+            "overview": overview,
+            "failures": self.board.current_failures(),
+            "unowned_roots": self.board.list_unowned_roots(),
+        }
         return HTMLResponse(render_page("rollouts.html", context), headers=SECURITY_HEADERS)
 
     def rollout_page(self, request: Request) -> Response:

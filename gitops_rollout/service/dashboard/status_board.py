@@ -17,7 +17,7 @@ from gitops_rollout.api.pipeline_graph import After
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.report.failures import failures_of
-from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.report.pass_report import ROOT_UNOWNED, Report, WorkloadReport
 from gitops_rollout.report.printed_commands import complete_commands
 from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.rollout.state.timestamps import format_timestamp
@@ -58,6 +58,8 @@ class StatusBoard:
     """Pipeline → the rows of `unobserved` workloads whose outage has begun or ended since their last pass."""
     after: After = field(default_factory=dict)
     """Pipeline → its setting `after`."""
+    unowned_roots: dict[str, tuple[Problem, ...]] = field(default_factory=dict)
+    """Pipeline → its warnings about folders of the output branch that no pipeline writes."""
 
     def knows(self, pipeline: str) -> bool:
         """Return whether a pass of the pipeline has been recorded."""
@@ -76,6 +78,10 @@ class StatusBoard:
         self.set_failures(report.pipeline, failures_of(report))
         with self._lock:
             self.pass_errors.pop(report.pipeline, None)
+            unowned = tuple(warning for warning in report.warnings if warning.code == ROOT_UNOWNED)
+            if unowned != self.unowned_roots.get(report.pipeline, ()):
+                self.unowned_roots[report.pipeline] = unowned
+                self._record_change("")
             if report.idle:
                 return
             if report.output_commit:
@@ -149,6 +155,10 @@ class StatusBoard:
         with self._lock:
             return dict(sorted(self.failures.items()))
 
+    def list_unowned_roots(self) -> list[Problem]:
+        with self._lock:
+            return list(dict.fromkeys(warning for found in self.unowned_roots.values() for warning in found))
+
     def failure_summaries(self, *, detailed: bool = True) -> dict[str, str]:
         """Return one line per failing pipeline or receiver: the messages, or only the codes."""
         summaries = {}
@@ -168,6 +178,7 @@ class StatusBoard:
             self.cli_options.pop(pipeline, None)
             self.unobserved.pop(pipeline, None)
             self.outage_rows.pop(pipeline, None)
+            self.unowned_roots.pop(pipeline, None)
             self._record_change("")
 
     def _record_change(self, path: str) -> None:

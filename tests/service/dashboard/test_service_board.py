@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from gitops_rollout.api.settings.settings import SettingsOrigin
 from gitops_rollout.rollout.state.model import FORMAT
 from gitops_rollout.service.sharding import ReplicaMembership
 from tests import gitrepo
@@ -51,6 +52,23 @@ def test_a_standby_shows_only_what_is_pushed(world, standby):
     assert states(standby) == {"chat": "WaitingForGate", "calm": "Stable"}
     detail = standby.get(CHAT).json()
     assert (len(detail["revisions"]), len(detail["events"])) == (2, 2)
+
+
+@pytest.mark.parametrize("is_owner", [True, False], ids=["owner", "standby"])
+def test_a_folder_without_a_pipeline_is_shown_until_it_is_deleted(world, caplog, monkeypatch, is_owner):
+    files = {f"former/{path}": world.read(path) for path in world.tree()}
+    gitrepo.commit_files(world.output, "main", files)
+    settings = world.replica().settings
+    pipeline = replace(settings.pipelines[0], origin=SettingsOrigin("settings.yaml"))
+    monkeypatch.setattr(ReplicaMembership, "owns", lambda *_: is_owner)
+    with run_service(replace(settings, pipelines=(pipeline,), listen=ANY_PORT), caplog) as service:
+        for _ in range(3):
+            service.tick()
+            assert service.get("/").text.count("no pipeline writes the folder former/rollouts") == 1
+        assert caplog.text.count("ROOT_UNOWNED") == is_owner
+        gitrepo.commit_files(world.output, "main", dict.fromkeys(files))
+        service.tick()
+        assert "no pipeline writes" not in service.get("/").text
 
 
 def test_a_standby_drops_a_workload_that_the_owner_has_deleted(world, standby):
