@@ -1,11 +1,13 @@
 """A count that comes with new pods applies only to them, if it is lower or the replicas have another size."""
 
+import json
+
 import pytest
 import yaml
 
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from tests import gitrepo
-from tests.cli.shell import run
+from tests.cli.shell import create_team, run
 from tests.reconcile.support import services
 from tests.reconcile.support.services import service
 from tests.reconcile.support.world import codes
@@ -195,6 +197,24 @@ def test_lower_count_of_a_role_waits_for_its_pods(world, policy):
     assert published(world, "instances") == {1: 4}
     finish(world)
     assert published(world, "instances") == {2: 3}
+
+
+def test_production_keeps_its_count_while_revisions_queue_and_fail_in_staging(tmp_path):
+    team = create_team(tmp_path)
+    pipelines = [
+        {"name": name, "source": {"url": str(team.source)}, "output": {"url": str(team.output), "root": root}}
+        for name, root in (("staging", "staging"), ("prod", "rollouts"))
+    ]
+    pipelines[1]["after"] = ["staging"]
+    team.settings.write_text(json.dumps({"pipelines": pipelines}))
+    for tag, groups, stable in ((1, 8, 8), (2, 4, 8), (3, 4, 8), (3, 2, 4), (4, 1, 4)):
+        team.commit({"chat.yaml": chat(tag, groups), "policy.yaml": rollout(PARALLEL)})
+        team.settle()
+        assert yaml.safe_load(team.published())["spec"]["replicas"] == stable, (tag, groups)
+    assert team("gate", "approve", "chat", "--pipeline", "staging").code == 0
+    assert team("abort", "chat", "--pipeline", "staging").code == 0
+    team.settle()
+    assert yaml.safe_load(team.published())["spec"]["replicas"] == 4
 
 
 def list_graph_counts(world):
