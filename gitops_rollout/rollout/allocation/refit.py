@@ -55,7 +55,8 @@ def fit_new_counts(now: Allocation) -> Move:
         sizes = now.sizes(name)
         total = sizes.candidate + surge
         stable[name] = min(stable[name], max(needed[name], sizes.to_stable(total - candidate[name])))
-        candidate[name] = min(candidate[name], max(1, total - sizes.to_candidate(stable[name])))
+        kept = sizes.to_candidate(stable[name], round_up=not surge)  # as in a round
+        candidate[name] = min(candidate[name], max(1, total - kept))
     return Move.of(now, Action.SHRINK_CANDIDATE, stable=stable, candidate=candidate)
 
 
