@@ -23,7 +23,7 @@ ALWAYS_USED = {
     "previews allowedNamespaces allowedClusterKinds",
     "SourceModel": "url branch signatures",
     "SignersModel": "allowedSignersFile gpgKeysFile",
-    "OutputModel": "url branch root",
+    "OutputModel": "url branch root foreignRoots",
     "CredentialsPairModel": "source output",
     "GitHubAppModel": "id keyFile",
     "ClusterModel": "observe status",

@@ -14,7 +14,7 @@ from tests.simulate.outage_goal import run_seed
 from tests.simulate.support import graph_runs, policies
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
-from tests.simulate.support.random_policies import sized_manifest
+from tests.simulate.support.random_policies import build_source, sized_manifest
 
 pytestmark = pytest.mark.slow
 
@@ -118,6 +118,25 @@ def test_drawn_fleet_keeps_its_invariants(seed):
 def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_for_itself(monkeypatch):
     monkeypatch.setattr(outage_goal, "FIRST_RESIZED_AUTOSCALED_SEED", outage_goal.FIRST_RESIZED_SEED)
     assert not run_seed(1_000_062).failures
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *range(2_000_000, 2_000_009),
+        2_000_159,
+        pytest.param(
+            2_000_009, marks=pytest.mark.xfail(strict=True, reason="a neighbour takes the freed GPU")
+        ),
+    ],
+)
+def test_drawn_fleet_with_fewer_replicas_keeps_its_invariants(monkeypatch, seed):
+    def build_same_size(*arguments, gpus=(1, 1), **fields):
+        return build_source(*arguments, gpus=(gpus[0], gpus[0]), **fields)
+
+    monkeypatch.setattr(outage_goal, "build_source", build_same_size)
+    monkeypatch.setattr(outage_goal, "_RESIZINGS", ((4, 3), (4, 2), (2, 1), (6, 2), (3, 2), (6, 5)))
+    assert not run_seed(seed).failures
 
 
 def test_stalled_route_does_not_fail_a_revision_after_a_downtime():
