@@ -300,6 +300,8 @@ class PlanInput:
     """Returns whether this pass scales another workload to zero. It reads all specs, so it is lazy."""
     compare_commits: Callable[[str, str], bool] | None = field(default=None, compare=False)
     """Answers `is_later_commit` from the source's history. Without it, any other commit counts as later."""
+    search_controls: Callable[[WorkloadKey, str], Object | None] | None = field(default=None, compare=False)
+    """Returns the controls that came with the source's pods, without the scaling since a given commit."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:

@@ -1,4 +1,4 @@
-"""Size a rollout whose revisions have different replica counts, because their replicas differ in size.
+"""Size a rollout whose revisions have different replica counts.
 
 The accepted controls have the counts of one revision, `counted_revision`, and partitions are in its replicas.
 Under the parallel strategy that is the new revision, and `Sizes` converts to stable's replicas by their share
@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.kinds.own_counts import revision_controls
+from gitops_rollout.kinds.own_counts import revision_controls, with_full_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation import model
 from gitops_rollout.rollout.state.model import RESTORING_STEP, State
@@ -22,7 +22,7 @@ def controls_of(kind: Kind, state: State, revision: str | None) -> Object:
 
 
 def stable_counts(kind: Kind, state: State) -> Thresholds:
-    """Return stable's full size. The source's counts may be meant for replicas of another size."""
+    """Return stable's full size. The source's counts may be meant for other pods."""
     return kind.counts(controls_of(kind, state, state.stable))
 
 
@@ -41,7 +41,8 @@ def counted_revision(kind: Kind, state: State) -> str:
 
 def with_current_counts(kind: Kind, state: State) -> State:
     """Return the state with the counts of `counted_revision` in the accepted controls."""
-    controls = controls_of(kind, state, counted_revision(kind, state))
+    controls = state.accepted.controls if state.candidate else with_full_counts(state.accepted.controls)
+    controls = revision_controls(kind, controls, counted_revision(kind, state))
     if controls is state.accepted.controls:
         return state
     return replace(state, accepted=replace(state.accepted, controls=controls))
