@@ -13,7 +13,7 @@ import yaml
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.rollout.state.inputs import Command, CommandKind
 from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.excuses import Excuse
@@ -65,6 +65,38 @@ def test_a_hold_that_begins_during_a_load_lets_the_round_finish(capacity, replic
     HOLDS[hold](member.simulation.disruptions)
     fleet.run(hours=3)
     assert_loses_only(fleet, member, loads=1)
+
+
+@pytest.mark.parametrize("is_aborted", [False, True], ids=["good", "aborted"])
+@pytest.mark.parametrize("kind", ["serving", "graph"])
+def test_a_fix_in_place_of_a_loading_rollback_never_returns_to_the_revision_that_it_left(kind, is_aborted):
+    fleet = Fleet([gpu_source(kind, DOWNTIME, 1, ONCE)], GpuPool(0))
+    (member,) = fleet.members
+    world = member.world
+    restored = world.snapshot.state.stable
+    fleet.run(hours=3)
+    left = world.snapshot.state.stable
+
+    def order(command):
+        assert member.simulation.actors._ordered(command)
+        world.step("command", str(command.kind))
+        member.wake()
+
+    order(Command(CommandKind.ROLLBACK))
+    fleet.run(hours=0.2)
+    member.snapshots[1:] = []
+    world.source_state = world.source.state(THIRD)
+    member.wake()
+    fleet.run(hours=0.2)
+    fix = world.snapshot.state.candidate
+    assert fix not in (None, left, restored)
+    if is_aborted:
+        order(Command.ABORT)
+    fleet.run(hours=1)
+    assert not any(snapshot.count(left).ready for snapshot in member.snapshots[1:])
+    end = world.snapshot
+    assert (end.state.stable, end.state.candidate) == (restored if is_aborted else fix, None)
+    assert (fleet.violations, end.are_pods_ready, world.meter.capacity) == ([], True, 1)
 
 
 def test_wait_at_a_header_step_is_not_blamed_on_an_evicted_pod_that_has_returned():

@@ -268,7 +268,9 @@ def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
     old, new = before.state, after.state
     if old is None or new is None or old.stable == new.stable:
         return ""
-    others = [pod for pod in after.pods if new.stable not in after.revisions_served_by(pod)]
+    # A rollback's target becomes stable as its fix starts.
+    wanted = {new.stable, new.candidate} if old.is_replacing_rollback else {new.stable}
+    others = [pod for pod in after.pods if wanted.isdisjoint(after.revisions_served_by(pod))]
     others = [pod for pod in others if not _goes_with_its_graph(after, pod)]
     return f"{new.stable} becomes stable while {after.revision_of(others[0])} still runs" if others else ""
 
