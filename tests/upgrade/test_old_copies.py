@@ -188,3 +188,25 @@ def test_an_image_that_an_old_release_started_in_one_region_alone_keeps_its_gate
     regions.finish("eu")
     status = regions.team.json("status", "--pipeline", "eu")["workloads"][0]
     assert (status["reason"], "engine:2" in regions.read_spec("eu")) == ("Stable", True)
+
+
+@pytest.mark.parametrize("release", ["b703a9ee"], indirect=True)
+def test_after_a_rollback_of_an_old_release_its_image_returns_only_by_a_merge(run_old, tmp_path):
+    team = create_team(tmp_path)
+    team.configure("name: default")
+    bad = serving(replicas=4, image="engine:2")
+
+    def finish_with_old():
+        while run_old(team, "once").returncode == 0 and team.gates():
+            gitrepo.merge(team.output, "main", *team.gates())
+
+    for spec in (serving(replicas=4, image="engine:1"), bad):
+        team.commit({"chat.yaml": spec})
+        finish_with_old()
+    assert run_old(team, "rollback", "chat", "--now").returncode == 0
+    finish_with_old()
+    team.commit({"chat.yaml": with_args("--log")(bad)})
+    team.settle()
+    (workload,) = team.json("status")["workloads"]
+    assert ("engine:2" in team.published(), workload["reason"]) == (False, "WaitingForGate")
+    assert "VALUES_REJECTED" in [note["code"] for note in workload["notes"]]

@@ -55,16 +55,24 @@ def record_abort(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     return record(inputs, builder, "abort", state.stable, revision)
 
 
-def record_former_abort(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Veto an aborted revision that has no veto yet, because a release before 0.6.0 aborted it."""
+def record_former_decision(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> PlanBuilder:
+    """Add the veto that an abort or a rollback before 0.6.0 lacks, once the source has another revision.
+
+    Any sooner, it would rebuild an open gate.
+    """
     state = builder.state
     rejected = state.rejected
-    if rejected is None or rejected.why != "aborted" or rejected.revision in state.stables:
-        return builder
-    if state.veto_of(rejected.revision) is not None:
-        return builder
+    held = state.held
     without_command = replace(inputs, command=None, source_commit=state.accepted.commit)
-    return record(without_command, builder, "abort", state.stable, rejected.revision)
+    if rejected is not None and rejected.why == "aborted" and state.veto_of(rejected.revision) is None:
+        if rejected.revision not in (newest.id, *state.stables):
+            return record(without_command, builder, "abort", state.stable, rejected.revision)
+    elif held is not None and held.insteadOf != newest.digest and not held.temporary and not state.vetoes:
+        target = builder.history.get(held.revision)
+        left = next((revision for revision in builder.history if revision.digest == held.insteadOf), None)
+        if target is not None and left is not None and inputs.is_later_commit(left.commit, target.commit):
+            return record(without_command, builder, "rollback", target.id, left.id)
+    return builder
 
 
 def date_vetoes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

@@ -238,9 +238,7 @@ def offer_wanted_revision(inputs: PlanInput, builder: PlanBuilder, spec: Spec) -
     The target of a `rollback` command is wanted for as long as its hold lasts.
     """
     newest = find_source_revision(inputs, builder, spec)
-    rejected = builder.state.rejected
-    if rejected is not None and rejected.revision != newest.id:  # any sooner, it would rebuild an open gate
-        builder = vetoes.record_former_abort(inputs, builder)
+    builder = vetoes.record_former_decision(inputs, builder, newest)
     builder = started_rollback.update_hold(inputs, builder, newest)
     held = builder.state.held
     wanted = (builder.history.get(held.revision) if held else None) or newest
