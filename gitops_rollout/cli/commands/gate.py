@@ -121,5 +121,8 @@ def retry(
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
     verbose: Verbose = False,
 ) -> None:
-    """Start the rollout of a declined, aborted or failed revision again."""
+    """Start the rollout of a declined, aborted or failed revision again.
+
+    After an abort, this also lifts the hold on other revisions with the same change, in all pipelines.
+    """
     deliver_and_exit(aim, Command(CommandKind.RETRY, reason=reason), form, timeout=timeout, verbose=verbose)

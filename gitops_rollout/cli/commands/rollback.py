@@ -35,7 +35,7 @@ class RollbackOptions:
 @with_workload
 @with_options(RollbackOptions)
 def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
-    """Return to an earlier revision, until the source changes or you run `resume`.
+    """Return to an earlier revision, until you commit a fix or run `resume`.
 
     This changes no pod until its gate is merged, unless you add --now. A former stable revision skips
     freezes, windows, soaks and the policy's steps. It needs one gate within the policy's rollbackWindow, and
@@ -57,7 +57,7 @@ def resume(
     timeout: AnswerTimeout = ANSWER_TIMEOUT,
     verbose: Verbose = False,
 ) -> None:
-    """End a held rollback and follow the source again.
+    """End a held rollback and follow the source again, even if it has the change that was rolled back.
 
     It also ends a stuck rollback once the source holds a corrected revision.
     """
@@ -77,12 +77,13 @@ def abort(  # noqa: PLR0917  # one argument for each option
 ) -> None:
     """Stop a running rollout and return to stable.
 
-    The revision is not rolled out again until the source changes or you run `gate retry`.
+    Revisions with the same change are held until you run `gate retry`, also in the pipelines beside and after
+    this one. One that is committed later needs a merge.
 
     If stable has shrunk, traffic returns as its pods become ready. Add --force, also later, if an overloaded
     stable is better than the candidate.
 
-    It needs no approval, reads no source and changes no other workload.
+    It needs no approval, works without the source and changes no other workload.
 
     Without cluster access, it leaves the traffic to the service, unless that does not answer in time.
 

@@ -265,7 +265,7 @@ class Graph:
 
 @dataclass(frozen=True, slots=True)
 class Rejected:
-    """A revision that is not offered again until the source changes or the user runs `gate retry`."""
+    """A revision that is not offered again until another one is, or the user runs `gate retry`."""
 
     revision: str
     digest: str
