@@ -4,6 +4,7 @@ import socket
 from dataclasses import replace
 
 import pytest
+import yaml
 
 from gitops_rollout.errors import Refused
 from gitops_rollout.pipeline.runner import open_pipeline
@@ -309,3 +310,37 @@ def test_aborting_a_rollback_does_not_release_its_image_until_resume(start):
     assert (fleet.versions("staging"), fleet.step("eu")) == ((2, None, None), False)
     fleet.poll("staging", Command.RESUME)
     assert fleet.step("eu")
+
+
+# Counts
+
+
+def commit_count(fleet, version, replicas, edit=lambda spec: spec):
+    fleet.world.commit(
+        {"eu/chat.yaml": edit(serving(image=f"engine:{version}", policy="steps", replicas=replicas))}
+    )
+    return fleet.poll("eu")
+
+
+def count_stable(fleet):
+    output = fleet.world.output
+    paths = gitrepo.git(output, "ls-tree", "--name-only", "main", "eu/serving/chat/capacity/").split()
+    (path,) = (path for path in paths if "/modelserving" in path)
+    return yaml.safe_load(gitrepo.read(output, "main", path))["spec"]["replicas"]
+
+
+@pytest.mark.parametrize("fields", [STEPS, "strategy: Parallel, renames: Accepted, steps: [50%, 100%]"])
+@pytest.mark.parametrize("command", [Command.ABORT, NOW], ids=["abort", "rollback"])
+def test_stable_can_be_scaled_while_the_source_has_a_held_revision(start, fields, command):
+    fleet = start(fields=fields)
+    commit_count(fleet, 1, 8)
+    commit_count(fleet, 2, 8)
+    (fleet.step if command is Command.ABORT else fleet.finish)("eu")
+    fleet.world.commit({"eu/chat.yaml": LOG(serving(image="engine:2", policy="steps", replicas=8))})
+    deliver(fleet, "eu", command)
+    fleet.finish("eu")
+    for replicas in (4, 10, 6):
+        commit_count(fleet, 2, replicas, LOG)
+        assert (fleet.versions("eu"), count_stable(fleet)) == ((1, None, None), replicas)
+    commit_count(fleet, 3, 2)
+    assert count_stable(fleet) == 6
