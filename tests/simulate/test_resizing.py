@@ -126,6 +126,10 @@ def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_fo
         *range(2_000_000, 2_000_009),
         2_000_159,
         pytest.param(
+            2_000_084,
+            marks=pytest.mark.xfail(strict=True, reason="an abort stops a pod that would be needed"),
+        ),
+        pytest.param(
             2_000_009, marks=pytest.mark.xfail(strict=True, reason="a neighbour takes the freed GPU")
         ),
     ],
