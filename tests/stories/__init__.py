@@ -1,0 +1,1 @@
+"""Random stories of operators on several pipelines, run on the real reconciler and judged by a model."""

@@ -1,0 +1,122 @@
+"""Short stories that once went against the operator's intent. `python -m tests.stories --play` traces one."""
+
+import pytest
+
+from tests.programs import folder_of, missing
+from tests.stories.player import play_story
+from tests.stories.story import Story
+
+pytestmark = pytest.mark.slow
+
+STORIES = {
+    "abort_holds_a_commit_that_was_queued_behind_it": """
+        pipelines staging, eu after staging
+        with gate=Automatic
+        commit image=2
+        finish staging
+        commit flag=3
+        abort eu
+        finish
+    """,
+    "abort_holds_a_queued_commit_in_the_region_beside_it": """
+        pipelines staging, eu after staging, us after staging
+        commit image=2
+        finish staging
+        approve eu
+        commit flag=3
+        abort eu
+        finish staging
+        approve us
+    """,
+    "commit_after_an_abort_needs_a_merge_if_it_keeps_the_image": """
+        pipelines prod
+        with gate=Automatic
+        commit image=2
+        abort prod
+        commit flag=3
+        finish
+    """,
+    "lower_count_waits_for_the_revision_of_its_commit": """
+        pipelines staging, prod after staging
+        commit image=2 replicas=2 in prod
+        approve staging
+        abort staging
+    """,
+    "rollback_ignores_a_revision_without_pods": """
+        pipelines prod
+        commit image=2
+        finish
+        commit flag=3
+        rollback prod --now
+        finish
+    """,
+    "production_waits_for_a_tag_that_staging_has_not_run": """
+        pipelines staging, prod after staging
+        with tags=overlay
+        commit image=2 in prod
+        finish
+    """,
+    "gate_says_that_a_local_change_has_run_nowhere_else": """
+        pipelines staging, prod after staging
+        commit local=2 in prod
+        finish
+    """,
+    "fix_from_before_a_rollback_needs_no_resume": """
+        pipelines staging, prod after staging
+        commit image=2
+        finish
+        commit image=3
+        rollback prod --now
+        finish prod
+        finish
+    """,
+    "fix_does_not_undo_a_started_rollback": """
+        pipelines prod
+        with strategy=Routed newer=Replace
+        commit image=2
+        finish
+        rollback prod --now
+        approve prod
+        commit image=3
+        finish
+    """,
+    "fix_does_not_release_the_image_that_staging_rolls_back": """
+        pipelines staging, prod after staging
+        commit image=2
+        finish staging
+        rollback staging
+        commit image=3
+        approve prod
+    """,
+    "new_region_does_not_start_on_an_aborted_image": """
+        pipelines staging, eu after staging
+        commit image=2
+        approve staging
+        abort staging
+        add us after staging
+        finish us
+    """,
+    "new_region_starts_on_the_newest_base_that_has_passed": """
+        pipelines staging
+        commit image=2
+        finish
+        commit image=3
+        add eu after staging
+        finish eu
+    """,
+}
+
+
+@pytest.mark.parametrize("name", STORIES)
+def test_story_breaks_no_rule(name):
+    assert play_story(Story.parse(f"{STORIES[name].strip()}\nend")) == {}
+
+
+@pytest.mark.real
+@pytest.mark.parametrize("tags", ["base", "overlay"])
+@pytest.mark.parametrize("name", [name for name in STORIES if name.startswith("new_region")])
+def test_region_is_added_with_real_kustomize(name, tags):
+    if not (folder_of("kustomize") / "kustomize").exists():
+        missing("kustomize is not installed; run `make programs`")
+    story = Story.parse(f"{STORIES[name].strip()}\nend")
+    assert play_story(story.with_setup(kustomize="real", tags=tags)) == {}
