@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 
 EVERYTHING = "tests"
-_PLANNER = ("simulate", "abort", "journeys", "commits", "cases", "golden", "upgrade", "corpus")
+_PLANNER = ("simulate", "abort", "journeys", "commits", "cases", "golden", "upgrade", "corpus", "stories")
 # `tests/` mirrors the package. These folders test a package too.
 _OTHER_FOLDERS = {
     "__init__": ("cli", "project"),
@@ -14,23 +14,23 @@ _OTHER_FOLDERS = {
     "analysis": ("journeys",),
     "api": ("cases", "corpus", "upgrade", "project"),
     "cache": ("reconcile",),
-    "cli": ("manual", "abort"),
+    "cli": ("manual", "abort", "stories"),
     "cluster": ("journeys", "abort", "takeover"),
     "diff": ("cli",),
     "documents": ("source", "cases"),
     "errors": ("reconcile", "cli"),
     "forge": ("abort",),
-    "gates": ("forge", "golden", "upgrade"),
+    "gates": ("forge", "golden", "upgrade", "stories"),
     "history": ("cli",),
     "kinds": ("rollout", "simulate", "config_maps", "commits", "cases", "golden", "upgrade"),
     "onboarding": ("takeover", "manual", "cli"),
     "output": ("reconcile", "golden", "upgrade", "corpus"),
     "passthrough": ("reconcile", "takeover", "commits"),
-    "pipeline": ("reconcile", "service", "abort"),
+    "pipeline": ("reconcile", "service", "abort", "stories"),
     "ports": ("reconcile",),
     "probe": ("commits",),
     "reconcile": (*_PLANNER, "config_maps", "takeover"),
-    "report": ("cli", "service"),
+    "report": ("cli", "service", "stories"),
     "revision": ("rollout", "config_maps", "upgrade", "corpus"),
     "rollout": (*_PLANNER, "reconcile", "config_maps"),
     "semantics": ("kinds", "revision"),

@@ -82,13 +82,15 @@ class _Author:
             is_behind = self.player.commits[-1][name].values.image != ahead
             weights[f"image={number} in {names[0]}"] = 2
             weights[f"image={ahead} in {name}"] = 8 * is_behind
-            weights[f"image={number} in {name}"] = 1.5
+            weights[f"image={number} in {name}"] = 3
         return "commit " + random.choices(list(weights), list(weights.values()))[0]
 
     def _weigh_events(self, follows_command):
         player = self.player
         is_calm = all(site.view.stable == site.wanted.values for site in player.sites.values())
-        weights = {"commit": 30 if is_calm or follows_command else 9, "revert": 1.5, "wait": 1}
+        can_queue = any(site.view.candidate == site.wanted.values for site in player.sites.values())
+        weights = {"commit": 30 if is_calm else 15 if follows_command or can_queue else 7, "revert": 1.5}
+        weights |= {"wait": 1, "finish": 6 if follows_command else 2 * (not is_calm)}
         for site in player.sites.values():
             weights |= self._weigh_commands(site)
             if len(player.after) < _MAX_PIPELINES and "new" not in player.after:
@@ -103,15 +105,16 @@ class _Author:
         runs = view.candidate is not None
         is_held = view.stable != site.wanted.values and not has_gate and not runs
         verdicts = {verdict.kind for verdict in player.judge.list_own_verdicts(site)}
-        can_return = bool(site.previous) or runs
+        is_overtaken = site.wanted.values != (view.candidate or view.stable)
+        can_return = (1.5 * bool(site.previous) + 0.4 * runs) * (1 + is_overtaken)
         image = self.random.choice(sorted(site.passed)).image
         return {
             f"approve {name}": 8 * (has_gate or runs),
             f"finish {name}": 7 * (has_gate or runs),
-            f"abort {name}": 0.1 + 3 * runs + 0.7 * (view.offered is not None),
+            f"abort {name}": 0.1 + (3 + 6 * is_overtaken) * runs + 0.7 * (view.offered is not None),
             f"decline {name}": 0.7 * has_gate,
             f"fail {name}": 8 * bool(name in player.reports and player.reports[name].awaited_checks),
-            f"rollback {name}": 0.1 + 1.2 * can_return,
+            f"rollback {name}": 0.03 + 1.2 * can_return,
             f"rollback {name} --now": 1.5 * can_return,
             f"rollback {name} --to {image}": 0.4 * can_return,
             f"rollback {name} --now --to {image}": 0.3 * can_return,

@@ -31,7 +31,7 @@ from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_
 from gitops_rollout.simulate.repository import MAIN, MemoryRepository
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from gitops_rollout.source.reader import make_reader
-from tests.programs import folder_of
+from tests.programs import program
 from tests.reconcile.support.world import NOON
 from tests.stories.cluster import Cluster
 from tests.stories.source import build_overlay, kind_of
@@ -89,8 +89,8 @@ class Fleet:
             for name, earlier in after.items()
         ]
         # The stand-in needs some file as its binary, and never runs it.
-        program = folder_of("kustomize") / "kustomize" if self.setup.kustomize == "real" else sys.executable
-        settings = Settings(tuple(pipelines), cache=str(self.folder), kustomize=str(program))
+        binary = program("kustomize") if self.setup.kustomize == "real" else sys.executable
+        settings = Settings(tuple(pipelines), cache=str(self.folder), kustomize=binary)
         self.runners = {pipeline.name: self._open(settings, pipeline) for pipeline in pipelines}
 
     def _open(self, settings, pipeline):

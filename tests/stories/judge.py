@@ -197,7 +197,8 @@ class Judge(Model):
     def _judge_abort_command(self, site, outcome, after):
         view = site.view
         revision = view.candidate or view.offered
-        if revision is not None:
+        aborted = (verdict.revision for verdict in self.list_own_verdicts(site) if verdict.kind == "abort")
+        if view.offered is not None or revision in aborted:
             self._expect_success(site, outcome)
         if revision is not None and outcome.succeeded:
             self._reject_rollout("abort", site, revision)
@@ -217,14 +218,15 @@ class Judge(Model):
             verdict.revision for verdict in self.list_own_verdicts(site) if verdict.kind == "rollback"
         }
         previous = [revision for revision in site.previous if revision not in rejected]
-        is_reverted = view.offered in previous
-        return [*previous[-1:], *([view.offered] if is_reverted else [])]
+        # Whether a revert counts as a rollback here is left to the product.
+        pending = view.offered if view.offered in previous else None
+        return [*previous[-1:], *filter(None, (pending, site.reverted))]
 
     def _judge_rollback_command(self, site, outcome, after):
         view = site.view
         targets = [outcome.to] if outcome.to else self._list_targets(site)
-        is_near = not outcome.now or all(target in (view.stable, *site.previous[-1:]) for target in targets)
-        if targets and is_near and (outcome.to != view.stable or view.candidate):
+        reachable = (view.stable, *site.previous[-2:]) if outcome.now or not outcome.to else view.ids
+        if targets and targets[0] in reachable and (outcome.to != view.stable or view.candidate):
             self._expect_success(site, outcome)
         if not outcome.succeeded:
             return None
@@ -265,7 +267,8 @@ class Judge(Model):
     def _judge_retry_command(self, site, outcome, after):
         view, own = site.view, self.list_own_verdicts(site)
         kind = "abort" if outcome.verb == "retry" else "rollback"
-        if own and (own[-1].kind, own[-1].revision) == (kind, site.wanted.values) and view.offered is None:
+        last = own[-1] if own and not site.list_commits_after(own[-1].commit) else None
+        if last and (last.kind, last.revision) == (kind, site.wanted.values) and view.offered is None:
             self._expect_success(site, outcome)
         if not outcome.succeeded:
             return None

@@ -62,7 +62,9 @@ class Site:
     seen: list = field(default_factory=list)
     """The source commits that its passes have read."""
     previous: list = field(default_factory=list)
-    """The former stable revisions that no completed rollback has left or jumped over, oldest first."""
+    """The former stable revisions that no completed rollback or revert has left or skipped, oldest first."""
+    reverted: Values | None = None
+    """The revision before stable, if a revert has left it."""
     passed: set = field(default_factory=set)
     """All revisions that have been stable."""
     rollback: Rollback | None = None
@@ -160,10 +162,12 @@ class Model:
         site.passed.add(new)
         site.stopped.discard(new)
         rollback = site.rollback
-        if rollback and rollback.is_command and rollback.target == new:
-            del site.previous[site.previous.index(new) if new in site.previous else len(site.previous) :]
+        is_commanded = rollback is not None and rollback.is_command and rollback.target == new
+        site.reverted = old if new in site.previous and not is_commanded else None
+        if new in site.previous:
+            del site.previous[site.previous.index(new) :]
         elif old is not None:
-            site.previous = [*(revision for revision in site.previous if revision != new), old]
+            site.previous.append(old)
         if rollback and rollback.target == new:
             site.rollback = None
         for verdict in self.verdicts:

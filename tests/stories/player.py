@@ -210,7 +210,8 @@ class Player:
         if (gate := find_gate(self.fleet.output, name)) is None:
             return False
         branch, text = gate
-        if self._quiet_at.get(name) == self._list_inputs(name):
+        is_current = self._quiet_at.get(name) == self._list_inputs(name)
+        if is_current:
             self.fleet.merge(name, branch)
         else:
             self.fleet.deliver(name)  # the command first checks whether the gate is still due
@@ -219,6 +220,8 @@ class Player:
             self.judge.judge_merge(self.sites[name], text, views[0])
         if views[1:]:
             self.judge.judge_pass(self.sites[name], views[1:])
+        if is_current:  # as `gate approve` does, because a pass publishes part of the merged step
+            self._run_pass(name)
         return bool(views)
 
     def _tick(self, *names):

@@ -2,7 +2,6 @@
 
 import pytest
 
-from tests.programs import folder_of, missing
 from tests.stories.player import play_story
 from tests.stories.story import Story
 
@@ -116,7 +115,5 @@ def test_story_breaks_no_rule(name):
 @pytest.mark.parametrize("tags", ["base", "overlay"])
 @pytest.mark.parametrize("name", [name for name in STORIES if name.startswith("new_region")])
 def test_region_is_added_with_real_kustomize(name, tags):
-    if not (folder_of("kustomize") / "kustomize").exists():
-        missing("kustomize is not installed; run `make programs`")
     story = Story.parse(f"{STORIES[name].strip()}\nend")
     assert play_story(story.with_setup(kustomize="real", tags=tags)) == {}
