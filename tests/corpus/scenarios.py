@@ -218,6 +218,15 @@ def resized(world: World) -> None:
     world.settle()
 
 
+def vetoed(world: World) -> None:
+    """Offer a later commit that still has an aborted image."""
+    aborted(world)
+    merged(world, "complete")
+    spec = serving(image="engine:2", policy="steps")
+    world.commit({"specs/chat.yaml": f"{spec}            args: [--fix]\n"})
+    world.settle()
+
+
 SCENARIOS: Mapping[str, Callable[[World], None]] = {
     scenario.__name__: scenario
     for scenario in (
@@ -247,5 +256,6 @@ SCENARIOS: Mapping[str, Callable[[World], None]] = {
         draining,
         behind_services,
         resized,
+        vetoed,
     )
 }
