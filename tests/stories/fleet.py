@@ -27,6 +27,7 @@ from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import Refused
 from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.ports import StoredBlob
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_gate
 from gitops_rollout.simulate.repository import MAIN, MemoryRepository
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
@@ -45,8 +46,10 @@ class Repository(MemoryRepository):
     """Called with each commit that reaches the main branch."""
 
     def write(self, commit):
-        """Use full-length ids, because the product abbreviates them."""
-        number = super().write(commit)
+        """Accept references to blobs, and use full-length ids, because the product abbreviates them."""
+        changes = commit.changes.items()
+        stored = {path: self.blob(blob.oid) for path, blob in changes if isinstance(blob, StoredBlob)}
+        number = super().write(replace(commit, changes={**commit.changes, **stored}))
         name = hashlib.sha1(f"{number}{commit.message}".encode()).hexdigest()
         self.commits[name] = self.commits.pop(number)
         return name

@@ -222,11 +222,18 @@ class Judge(Model):
         pending = view.offered if view.offered in previous else None
         return [*previous[-1:], *filter(None, (pending, site.reverted))]
 
+    def _can_roll_back(self, site, outcome, target):
+        view = site.view
+        if target == view.stable:
+            return view.candidate is not None
+        if outcome.now and (view.is_returning or view.candidate not in (None, target)):
+            return False  # the candidate may have to leave first
+        return target in site.previous[-2:] or (outcome.to and not outcome.now)
+
     def _judge_rollback_command(self, site, outcome, after):
         view = site.view
         targets = [outcome.to] if outcome.to else self._list_targets(site)
-        reachable = (view.stable, *site.previous[-2:]) if outcome.now or not outcome.to else view.ids
-        if targets and targets[0] in reachable and (outcome.to != view.stable or view.candidate):
+        if targets and self._can_roll_back(site, outcome, targets[0]):
             self._expect_success(site, outcome)
         if not outcome.succeeded:
             return None
@@ -234,13 +241,12 @@ class Judge(Model):
             self.report(Rule.EFFECT, site, f"`rollback` succeeds without a previous stable: {outcome.text}")
             return None
         target = after.offered if after.offered in targets else targets[0]
-        is_clearing_the_way = view.candidate not in (None, target) and view.candidate in after.pods
         if target == view.stable:
             has_effect = after.offered is None or after.offered not in after.pods
         elif outcome.now:
             has_effect = target in after.pods
         else:
-            has_effect = target in (after.offered, after.stable) or is_clearing_the_way
+            has_effect = target in (after.offered, after.stable) or after.is_returning
         if not has_effect:
             self.report(Rule.EFFECT, site, f"`rollback` should go to {target}, but leaves {after}")
         self._record_rollback(site, target, is_named=bool(outcome.to))
@@ -254,7 +260,7 @@ class Judge(Model):
         if view.candidate not in (None, target):
             self._reject_rollout("rollback", site, view.candidate)
         elif target == view.stable and view.offered is not None:
-            self._reject_rollout("check", site, view.offered)
+            self._reject_rollout("rollback", site, view.offered)
         if target == view.stable:
             site.rollback = None
             return
