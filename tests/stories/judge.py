@@ -117,6 +117,8 @@ class Judge(Model):
             rule = Rule.FIRST if site.view.stable is None else None
             if revision not in site.list_commits_after(verdict.commit):
                 self.report(rule or Rule.HELD, site, f"{revision} gets pods or traffic despite {verdict}")
+            elif rule is Rule.FIRST and verdict.pipeline in verdict.accepted_in:
+                continue  # a first publication has no gate, and the fix has passed
             elif starts and (site.name, revision) not in verdict.merged:
                 self.report(rule or Rule.MERGED, site, f"{revision} starts without a merge despite {verdict}")
 
@@ -267,6 +269,8 @@ class Judge(Model):
         changes = list_changes(target, view.stable)
         if all(verdict.values != changes for verdict in self.list_own_verdicts(site)):
             self.reject("rollback", site, view.stable, target)
+        elif changes <= list_changes(target, site.wanted.values):
+            site.stopped.add(site.wanted.values)  # the repetition may count as a new verdict
         if site.rollback is None or site.rollback.target != target or not site.rollback.is_command:
             site.rollback = Rollback(target, self.commit, is_started=target in view.pods)
 

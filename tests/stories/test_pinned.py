@@ -87,6 +87,64 @@ STORIES = {
         commit image=3
         approve prod
     """,
+    "rollback_stops_a_candidate_that_has_a_commit_queued_behind_it": """
+        pipelines prod
+        commit image=2
+        approve prod
+        commit image=3
+        rollback prod
+    """,
+    "rollback_can_be_given_again_after_its_abort": """
+        pipelines prod
+        with strategy=InPlace
+        commit image=2
+        finish
+        rollback prod --now
+        abort prod
+        rollback prod
+    """,
+    "rollback_names_its_target_while_an_aborted_one_leaves": """
+        pipelines prod
+        commit image=2
+        finish
+        rollback prod --now
+        abort prod
+        rollback prod --to 1
+    """,
+    "rolling_back_further_keeps_the_first_verdict": """
+        pipelines prod
+        commit image=2 flag=2
+        finish
+        commit image=3
+        finish
+        rollback prod
+        rollback prod --to 1
+        commit flag=4
+        finish
+    """,
+    "aborted_image_that_is_committed_again_needs_a_merge_in_each_pipeline": """
+        pipelines staging, eu after staging
+        with gate=Automatic
+        commit image=2
+        abort staging
+        commit image=3
+        revert
+        finish
+    """,
+    "new_region_does_not_start_on_a_tag_that_staging_has_skipped": """
+        pipelines staging
+        with tags=overlay
+        commit image=2
+        add eu after staging
+        commit image=3 in staging
+    """,
+    "new_region_does_not_start_on_a_tag_of_its_own": """
+        pipelines staging
+        with tags=overlay
+        commit image=2
+        add eu after staging
+        commit image=3 in eu
+    """,
     "new_region_does_not_start_on_an_aborted_image": """
         pipelines staging, eu after staging
         commit image=2
