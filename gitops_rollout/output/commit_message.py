@@ -138,7 +138,7 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
     before = published.file.state
     # The approval on the branch now, and the one in the service's last commit.
     merged, approved = published.file.approved, published.last_written.approved
-    vetoed = [veto.revision for veto in after.vetoes if before.veto_of(veto.revision) is None]
+    vetoed = [veto.revision for veto in after.vetoes if not (veto.completed or before.veto_of(veto.revision))]
     rows: tuple[tuple[bool, _Summary], ...] = (
         (before.held != after.held and after.held is None, Wording.FOLLOW_SOURCE),
         (

@@ -170,7 +170,7 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
             continue
         if _is_overruled(veto, trial):
             continue
-        is_fix = not change.is_first and _is_later(trial, change.commits[0], veto)
+        is_fix = not change.is_first and (veto.completed or _is_later(trial, change.commits[0], veto))
         (earlier if is_fix else holding).append(recorded)
     return holding, earlier
 
@@ -192,12 +192,13 @@ def _is_overruled(veto: Veto, trial: Trial) -> bool:
     change = trial.change
     if change.is_first:  # it has no stable, so the other workload's counts
         stable = trial.other.state.stable if trial.other.state is not None else veto.revision
-        return stable != veto.revision and veto.matches(trial.shared.read_revision(stable) or {})
+        is_accepted = veto.completed or stable != veto.revision
+        return is_accepted and veto.matches(trial.shared.read_revision(stable) or {})
     if not veto.matches(change.stable_values):
         return False
     former = filter(None, map(change.history.get, change.state.stables))
     has_introduced = any(not veto.matches(change.workload.read_values(revision)) for revision in former)
-    return not has_introduced or _is_later(trial, change.stable.commit, veto)
+    return not has_introduced or veto.completed or _is_later(trial, change.stable.commit, veto)
 
 
 def _is_later(trial: Trial, commit: str, veto: Veto) -> bool:

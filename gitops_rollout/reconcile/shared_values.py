@@ -130,7 +130,7 @@ class SharedValues:
         for own in change.fields:
             if self.asked.get(own) == ours.get(own):
                 result.joint[own] = ours.get(own)
-            elif self._has_had(own, ours) or (own.is_image and self._has_had(own, change.stable_values)):
+            elif self._has_had(own, ours) or (own.is_image and self._replaces_shared_image(own)):
                 result.separate[own] = ours.get(own)
             elif not change.is_first:
                 unexplained.add(own)
@@ -156,6 +156,27 @@ class SharedValues:
             result.separate[own] = change.values.get(own)
         elif parent and self._edits_only_shared_files(parent, commit):
             result.overridden.add(own)
+
+    def _replaces_shared_image(self, own: Field) -> bool:
+        """Return whether the other workload has had our former image.
+
+        A first publication has no stable, so it compares the specs of the commits that the other pipeline has
+        followed. In older ones, this workload may have been running already.
+        """
+        if not self.change.is_first or self.other.state is None:
+            return self._has_had(own, self.change.stable_values)
+        workload = self.change.workload
+        oldest = self.past_attempts[-1].first if self.past_attempts else self.other.state
+        commit = self.change.commits[-1]
+        for _ in range(_MAX_COMMITS):
+            is_followed = bool(commit) and workload.pipeline.is_ancestor(oldest.accepted.commit, commit)
+            ours = workload.values_at(commit) if is_followed else None
+            if ours is None:
+                break
+            if own in ours and (self.read_commit(commit) or {}).get(own) == ours[own]:
+                return True
+            commit = self._find_parent(commit)
+        return False
 
     def _has_had(self, own: Field, values: FieldValues) -> bool:
         """Return whether the other workload has this value in its source, or has given pods to it."""

@@ -208,7 +208,7 @@ def _awaits_first_gate(workload: WorkloadReport) -> bool:
 def _lacks_pods(state: State) -> bool:
     """Return whether the target of a rollback is not published yet."""
     target = state.held.revision if state.held is not None else state.offered
-    return target not in (None, state.stable, state.candidate)
+    return target not in (None, state.stable, state.candidate if state.runs_candidate else None)
 
 
 def _gated_rollback(workload: WorkloadReport, state: State, command: Command) -> CommandResult:
@@ -218,9 +218,10 @@ def _gated_rollback(workload: WorkloadReport, state: State, command: Command) ->
         return CommandResult(False, f"the rollback of {name} is recorded, but not published: {status}")
     target = state.held.revision if state.held is not None else state.offered
     if target != state.offered:
+        leaving = "its former pods have" if target == state.candidate else f"{state.candidate} has"
         headline = (
             f"Rollback of {name} is recorded.\n{target} will serve. Its gate opens once "
-            f"{state.candidate} has {'rolled out' if state.runs_candidate else 'left'}"
+            f"{leaving} {'rolled out' if state.runs_candidate else 'left'}"
         )
         return CommandResult(True, f"{headline}: {status}", key=workload.key, headline=f"{headline}.")
     outcome = _describe_outcome(workload, state, command)

@@ -5,6 +5,7 @@
 
 from collections.abc import Iterable
 from dataclasses import replace
+from itertools import pairwise
 from typing import Literal
 
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -24,23 +25,34 @@ MAX_VETOES = 20
 
 
 def record(
-    inputs: PlanInput, builder: PlanBuilder, command: Literal["abort", "rollback"], kept: str, rejected: str
+    inputs: PlanInput, builder: PlanBuilder, command: Literal["abort", "rollback"], rejected: str, *good: str
 ) -> PlanBuilder:
-    """Veto the values by which the revision `rejected` differs from `kept`."""
+    """Veto the values by which `rejected` differs from all `good` revisions, or else from the first."""
     state = builder.state
-    old = builder.history.get(kept)
     new = builder.history.get(rejected)
-    if old is None or new is None or old == new:
+    olds = [old for old in map(builder.history.get, good) if old is not None and old != new]
+    if new is None or not olds:
         return builder
-    values = _read_values(inputs, new, like=old)
-    fields = sorted(compare_fields(_read_values(inputs, old, like=new), values))
-    veto = Veto(new.id, state.attempt, command, tuple(VetoedValue.read(values, field) for field in fields))
+    values = _read_values(inputs, new, like=olds[0])
+    differences = [compare_fields(_read_values(inputs, old, like=new), values) for old in olds]
+    fields = frozenset.intersection(*differences) or differences[0]
+    vetoed = tuple(VetoedValue.read(values, field) for field in sorted(fields))
+    veto = Veto(new.id, state.attempt, command, vetoed)
     if inputs.command is not None:
         name = inputs.command.by.partition(" <")[0]
         reason = single_line(mask_text(inputs.command.reason))
         veto = replace(veto, commit=inputs.command.source_head, by=single_line(name), reason=reason)
     others = [other for other in state.vetoes if other.revision != new.id]
     return date_vetoes(inputs, builder.with_state(vetoes=(*others, veto)[-MAX_VETOES:]))
+
+
+def record_rollback(inputs: PlanInput, builder: PlanBuilder, target: str) -> PlanBuilder:
+    """Veto each completed rollout that a rollback undoes."""
+    state = builder.state
+    skipped = state.stables[: state.stables.index(target)] if target in state.stables else ()
+    for older, newer in pairwise((target, *reversed(skipped), state.stable)):
+        builder = record(inputs, builder, "rollback", newer, target, older)
+    return builder
 
 
 def record_abort(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -52,7 +64,7 @@ def record_abort(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     is_repeated = veto is not None and (veto.attempt == state.attempt or not state.has_rollout_to_stop)
     if revision is None or revision in state.stables or is_repeated:
         return builder
-    return record(inputs, builder, "abort", state.stable, revision)
+    return record(inputs, builder, "abort", revision, state.stable)
 
 
 def record_former_decision(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> PlanBuilder:
@@ -66,12 +78,12 @@ def record_former_decision(inputs: PlanInput, builder: PlanBuilder, newest: Revi
     without_command = replace(inputs, command=None, source_commit=state.accepted.commit)
     if rejected is not None and rejected.why == "aborted" and state.veto_of(rejected.revision) is None:
         if rejected.revision not in (newest.id, *state.stables):
-            return record(without_command, builder, "abort", state.stable, rejected.revision)
+            return record(without_command, builder, "abort", rejected.revision, state.stable)
     elif held is not None and held.insteadOf != newest.digest and not held.temporary and not state.vetoes:
         target = builder.history.get(held.revision)
         left = next((revision for revision in builder.history if revision.digest == held.insteadOf), None)
         if target is not None and left is not None and inputs.is_later_commit(left.commit, target.commit):
-            return record(without_command, builder, "rollback", target.id, left.id)
+            return record(without_command, builder, "rollback", left.id, target.id)
     return builder
 
 
@@ -87,6 +99,13 @@ def date_vetoes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 def lift(builder: PlanBuilder, lifted: Iterable[Veto | None]) -> PlanBuilder:
     removed = set(lifted)
     return builder.with_state(vetoes=tuple(veto for veto in builder.state.vetoes if veto not in removed))
+
+
+def mark_completed(builder: PlanBuilder, revision: str) -> PlanBuilder:
+    """Record that a rejected revision has become stable after all. Other pipelines still need a merge."""
+    vetoes = builder.state.vetoes
+    marked = (replace(veto, completed=True) if veto.revision == revision else veto for veto in vetoes)
+    return builder.with_state(vetoes=tuple(marked))
 
 
 def list_matching(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -> list[Veto]:
@@ -110,7 +129,9 @@ def list_applying(inputs: PlanInput, builder: PlanBuilder, revision: Revision) -
     stable = builder.history[state.stable]
     in_stable = list_matching(inputs, builder, stable)
     overruled = [
-        veto for veto in in_stable if veto.revision != stable.id and _is_later(inputs, stable.commit, veto)
+        veto
+        for veto in in_stable
+        if veto.completed or (veto.revision != stable.id and _is_later(inputs, stable.commit, veto))
     ]
     return [veto for veto in matching if veto not in overruled]
 

@@ -549,7 +549,7 @@ class State:
     """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
 
     def veto_of(self, revision: str | None) -> Veto | None:
-        return next((veto for veto in self.vetoes if veto.revision == revision), None)
+        return next((veto for veto in self.vetoes if veto.revision == revision and not veto.completed), None)
 
     @property
     def running_or_offered(self) -> str | None:

@@ -42,6 +42,8 @@ class Veto:
     """The source's head at that time. If the source did not answer, the next pass that reads it adds one."""
     by: str = ""
     reason: str = ""
+    completed: bool = False
+    """Whether a later commit has asked for that very revision again, and it has become stable."""
 
     @property
     def fields(self) -> list[Field]:

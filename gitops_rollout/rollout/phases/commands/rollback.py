@@ -109,7 +109,10 @@ def _previous_stable(state: State) -> str | None:
     has_failed = state.rejected is not None and not state.is_declined
     if state.held is not None and state.phase is not RolloutPhase.IDLE and not has_failed:
         return state.held.revision
-    if state.runs_candidate and state.candidate in state.stables:
+    # That includes a rollback which was aborted, because stable is still rejected.
+    has_crashed = state.rejected is not None and state.rejected.why == "failed"
+    is_given_up = state.veto_of(state.stable) is not None and not has_crashed
+    if state.candidate in state.stables and (state.runs_candidate or is_given_up):
         return state.candidate
     if _has_candidate_pods(state) or _is_leaving_by_rollback(state):
         return state.stable
@@ -136,7 +139,8 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
         return builder
     is_backward = _is_backward(builder, target)
     is_repeated = state.held is not None and state.held.revision == target.id
-    builder = vetoes.lift(builder, [state.veto_of(target.id)])
+    if command.revision.strip():
+        builder = vetoes.lift(builder, [state.veto_of(target.id)])
     if is_backward and not is_repeated:
         builder = _veto_replaced(inputs, builder, target)
 
@@ -168,10 +172,10 @@ def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) ->
     newer = state.running_or_offered if target.id == state.stable else state.candidate
     is_decided = state.veto_of(newer) is not None and not state.has_rollout_to_stop
     if newer is not None and newer not in (target.id, *state.stables) and not is_decided:
-        builder = vetoes.record(inputs, builder, "rollback", state.stable, newer)
+        builder = vetoes.record(inputs, builder, "rollback", newer, state.stable)
     if state.veto_of(state.stable) is not None and target.id == state.offered:
         return builder
-    return vetoes.record(inputs, builder, "rollback", target.id, state.stable)
+    return vetoes.record_rollback(inputs, builder, target.id)
 
 
 def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:

@@ -232,8 +232,7 @@ def _apply_workload_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Ga
     state, now = builder.state, format_timestamp(inputs.now)
     match gate.step:
         case gates.COMPLETE if state.offered is not None:
-            # A revision that has finished again has outlived its veto.
-            builder = vetoes.lift(builder.end_rollout(), [state.veto_of(state.offered)])
+            builder = vetoes.mark_completed(builder.end_rollout(), state.offered)
             # `turns` counts the reorderings of the old stable's roles, and starts again.
             return builder.with_state(stable=state.offered, stables=_list_former_stables(state), turns=0)
         case gates.COMPLETE:  # nothing is offered: this ends a rollback to stable

@@ -40,7 +40,8 @@ def _lasts(inputs: PlanInput, builder: PlanBuilder, held: Held, newest: Revision
     is_vetoed = bool(vetoes.list_applying(inputs, builder, newest))
     if is_unchanged and (is_vetoed or not held.temporary):
         return True
-    if vetoes.list_holding(inputs, builder, newest):
+    is_stopping = held.revision == state.stable and state.offered is not None
+    if is_stopping or vetoes.list_holding(inputs, builder, newest):
         return True
     has_failed = state.rejected is not None and not state.is_declined
     if held.revision in (newest.id, state.stable) or has_failed:
