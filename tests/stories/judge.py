@@ -115,10 +115,10 @@ class Judge(Model):
     def _judge_verdicts(self, site, revision, starts):
         for verdict in self._list_objections(site, revision):
             rule = Rule.FIRST if site.view.stable is None else None
+            if rule and verdict.pipeline in verdict.accepted_in:
+                continue  # a first publication has no gate, and these values have become stable after all
             if revision not in site.list_commits_after(verdict.commit):
                 self.report(rule or Rule.HELD, site, f"{revision} gets pods or traffic despite {verdict}")
-            elif rule is Rule.FIRST and verdict.pipeline in verdict.accepted_in:
-                continue  # a first publication has no gate, and the fix has passed
             elif starts and (site.name, revision) not in verdict.merged:
                 self.report(rule or Rule.MERGED, site, f"{revision} starts without a merge despite {verdict}")
 
@@ -214,21 +214,23 @@ class Judge(Model):
         view, rollback = site.view, site.rollback
         if rollback is not None:
             return [rollback.target]
-        if view.candidate is not None:
+        own = [each for each in self.verdicts if (each.pipeline, each.kind) == (site.name, "rollback")]
+        rejected = {verdict.revision for verdict in own if not verdict.is_lifted}
+        if view.candidate is not None and not (view.is_returning and view.stable in rejected):
             return [view.stable]
-        rejected = {
-            verdict.revision for verdict in self.list_own_verdicts(site) if verdict.kind == "rollback"
-        }
         previous = [revision for revision in site.previous if revision not in rejected]
-        # Whether a revert counts as a rollback here is left to the product.
+        # The product may choose whether a revert or a lifted verdict counts, and when a repetition ends.
+        never_rejected = [revision for revision in previous if all(each.revision != revision for each in own)]
         pending = view.offered if view.offered in previous else None
-        return [*previous[-1:], *filter(None, (pending, site.reverted))]
+        is_repeated = view.candidate or (view.is_returning and view.stable not in rejected)
+        others = (pending, site.reverted, view.stable if is_repeated else None)
+        return [*previous[-1:], *never_rejected[-1:], *filter(None, others)]
 
     def _can_roll_back(self, site, outcome, target):
         view = site.view
         if target == view.stable:
             return view.candidate is not None
-        if outcome.now and (view.is_returning or view.candidate not in (None, target)):
+        if view.is_returning or (outcome.now and view.candidate not in (None, target)):
             return False  # the candidate may have to leave first
         return target in site.previous[-2:] or (outcome.to and not outcome.now)
 
@@ -242,7 +244,8 @@ class Judge(Model):
         if not targets:
             self.report(Rule.EFFECT, site, f"`rollback` succeeds without a previous stable: {outcome.text}")
             return None
-        target = after.offered if after.offered in targets else targets[0]
+        named = [each for each in targets if f"\n{view.ids.get(each)}" in outcome.text]
+        target = after.offered if after.offered in targets else (*named, *targets)[0]
         if target == view.stable:
             has_effect = after.offered is None or after.offered not in after.pods
         elif outcome.now:
@@ -284,8 +287,7 @@ class Judge(Model):
             return None
         concerned = (view.offered, view.stable, site.wanted.values, after.offered)
         for verdict in own:
-            if outcome.verb == "retry" or verdict.kind == "rollback":
-                verdict.is_lifted = verdict is own[-1] or any(map(verdict.covers, concerned))
+            verdict.is_lifted = verdict is own[-1] or any(map(verdict.covers, concerned))
         site.stopped.discard(after.offered)
         if site.rollback is not None and (outcome.verb == "resume" or after.offered != site.rollback.target):
             site.rollback = None

@@ -110,7 +110,7 @@ class Model:
         for name, own in wanted.items():
             if name not in self.sites:
                 past = self.sites[after[name][0]].source[:-1] if after[name] else []
-                past = [old._replace(values=old.values._replace(local=0)) for old in past]
+                past = [own._replace(values=old.values._replace(local=0)) for old in past]
                 self.sites[name] = Site(name, after[name], past)
             self.sites[name].source.append(own)
 

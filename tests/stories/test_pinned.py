@@ -111,6 +111,36 @@ STORIES = {
         abort prod
         rollback prod --to 1
     """,
+    "rollback_after_a_retry_rejects_the_revision_again": """
+        pipelines prod
+        commit image=2
+        finish
+        rollback prod --now
+        retry prod
+        rollback prod --now
+        finish
+    """,
+    "fix_from_before_a_second_rollback_needs_no_resume": """
+        pipelines prod
+        commit flag=2
+        finish
+        rollback prod
+        commit image=3
+        finish
+        commit image=4
+        rollback prod
+        finish
+    """,
+    "fix_follows_a_rollback_to_a_rejected_revision": """
+        pipelines prod
+        commit image=2
+        finish
+        rollback prod --now
+        finish
+        commit image=3
+        rollback prod --to 2
+        finish
+    """,
     "rolling_back_further_keeps_the_first_verdict": """
         pipelines prod
         commit image=2 flag=2
