@@ -102,6 +102,7 @@ class _Author:
         if view.stable is None:
             return {}
         has_gate = find_gate(player.fleet.output, name) is not None
+        has_check = player.fleet.setup.check != "none"
         runs = view.candidate is not None
         is_held = view.stable != site.wanted.values and not has_gate and not runs
         verdicts = {verdict.kind for verdict in player.judge.list_own_verdicts(site)}
@@ -109,11 +110,11 @@ class _Author:
         can_return = (1.5 * bool(site.previous) + 0.4 * runs) * (1 + is_overtaken)
         image = self.random.choice(sorted(site.passed)).image
         return {
-            f"approve {name}": 8 * (has_gate or runs),
+            f"approve {name}": (8 + 12 * has_check) * (has_gate or runs),
             f"finish {name}": 7 * (has_gate or runs),
             f"abort {name}": 0.1 + (3 + 6 * is_overtaken) * runs + 0.7 * (view.offered is not None),
-            f"decline {name}": 0.7 * has_gate,
-            f"fail {name}": 8 * bool(name in player.reports and player.reports[name].awaited_checks),
+            f"decline {name}": (0.7 + 2 * runs) * has_gate,
+            f"fail {name}": 40 * bool(name in player.reports and player.reports[name].awaited_checks),
             f"rollback {name}": 0.03 + 1.2 * can_return,
             f"rollback {name} --now": 1.5 * can_return,
             f"rollback {name} --to {image}": 0.4 * can_return,
