@@ -216,21 +216,23 @@ class Judge(Model):
             return [rollback.target]
         own = [each for each in self.verdicts if (each.pipeline, each.kind) == (site.name, "rollback")]
         rejected = {verdict.revision for verdict in own if not verdict.is_lifted}
-        if view.candidate is not None and not (view.is_returning and view.stable in rejected):
+        if view.candidate is not None and view.leaving not in site.previous:
             return [view.stable]
         previous = [revision for revision in site.previous if revision not in rejected]
         # The product may choose whether a revert or a lifted verdict counts, and when a repetition ends.
         never_rejected = [revision for revision in previous if all(each.revision != revision for each in own)]
         pending = view.offered if view.offered in previous else None
-        is_repeated = view.candidate or (view.is_returning and view.stable not in rejected)
+        is_repeated = view.candidate or view.leaving not in (None, *site.previous)
         others = (pending, site.reverted, view.stable if is_repeated else None)
         return [*previous[-1:], *never_rejected[-1:], *filter(None, others)]
 
     def _can_roll_back(self, site, outcome, target):
         view = site.view
         if target == view.stable:
-            return view.candidate is not None
-        if view.is_returning or (outcome.now and view.candidate not in (None, target)):
+            own = self.list_own_verdicts(site)
+            is_repeated = any((each.kind, each.revision) == ("rollback", view.leaving) for each in own)
+            return view.candidate is not None and (view.leaving is None or is_repeated)
+        if view.leaving or (outcome.now and view.candidate not in (None, target)):
             return False  # the candidate may have to leave first
         return target in site.previous[-2:] or (outcome.to and not outcome.now)
 
@@ -251,7 +253,7 @@ class Judge(Model):
         elif outcome.now:
             has_effect = target in after.pods
         else:
-            has_effect = target in (after.offered, after.stable) or after.is_returning
+            has_effect = target in (after.offered, after.stable) or after.leaving is not None
         if not has_effect:
             self.report(Rule.EFFECT, site, f"`rollback` should go to {target}, but leaves {after}")
         self._record_rollback(site, target, is_named=bool(outcome.to))
@@ -289,7 +291,7 @@ class Judge(Model):
         for verdict in own:
             verdict.is_lifted = verdict is own[-1] or any(map(verdict.covers, concerned))
         site.stopped.discard(after.offered)
-        if site.rollback is not None and (outcome.verb == "resume" or after.offered != site.rollback.target):
+        if site.rollback is not None and after.offered != site.rollback.target:
             site.rollback = None
         return [after.stable, after.offered, site.wanted.values]
 

@@ -21,8 +21,8 @@ class View:
     """The revisions whose pods get requests."""
     ids: dict = field(default_factory=dict)
     """The id of each recorded revision, oldest first."""
-    is_returning: bool = False
-    """Whether a stopped candidate is still on its way out, with or without published pods."""
+    leaving: Values | None = None
+    """A stopped candidate that is still on its way out, with or without published pods."""
 
     @property
     def candidate(self):
@@ -78,8 +78,8 @@ def read_view(files, name):
             if selector.items() <= _read_labels(value).items():
                 traffic.update(own)
     ids = {values: revision for revision, values in by_id.items()}
-    is_returning = state["candidate"] not in (None, state["offered"])
-    return View(stable, by_id.get(state["offered"]), pods, frozenset(traffic), ids, is_returning)
+    leaving = by_id.get(state["candidate"]) if state["candidate"] != state["offered"] else None
+    return View(stable, by_id.get(state["offered"]), pods, frozenset(traffic), ids, leaving)
 
 
 def _read_template(workload):

@@ -141,6 +141,16 @@ STORIES = {
         rollback prod --to 2
         finish
     """,
+    "repeated_rollback_names_its_target_while_that_loads": """
+        pipelines staging, eu after staging
+        with strategy=Recreate proof=Cluster
+        commit flag=2
+        commit image=4
+        finish
+        commit flag=6
+        rollback eu --now
+        rollback eu
+    """,
     "rolling_back_further_keeps_the_first_verdict": """
         pipelines prod
         commit image=2 flag=2
@@ -167,6 +177,14 @@ STORIES = {
         commit image=2
         add eu after staging
         commit image=3 in staging
+    """,
+    "new_region_does_not_start_on_a_skipped_tag_with_an_earlier_base": """
+        pipelines staging
+        with tags=overlay
+        commit flag=2
+        commit image=3
+        add eu after staging
+        commit image=4 in staging
     """,
     "new_region_does_not_start_on_a_tag_of_its_own": """
         pipelines staging
