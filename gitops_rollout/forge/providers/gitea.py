@@ -244,6 +244,7 @@ class Gitea(GitHubStyleClient):
             blocker = self._api.sanitize(at(response.value, "message")) or "it waits"
             if "try again later" not in blocker:
                 return blocker
+            self._api.get(self._path(request))  # this restarts a check for conflicts that Gitea has lost
             time.sleep(_MERGE_PAUSE)
         return MergeWait("Gitea is still checking it, or it conflicts with the branch")
 

@@ -1,0 +1,24 @@
+"""Merge on a real Gitea that has lost a pull request's check for conflicts."""
+
+import sqlite3
+from contextlib import closing
+
+from tests.forge.providers.test_contract import CONTENT, GATE
+from tests.forge.support import gitea_testbed
+from tests.forge.support.testbed import eventually
+
+CHECKING, MERGEABLE = 1, 2
+
+
+def test_a_gate_that_is_stuck_in_checking_is_merged(populated, tmp_path):
+    """Two pushes at almost the same time can leave it so, with no check in Gitea's queue."""
+    ground = gitea_testbed.create_testbed(populated, tmp_path)
+    ground.push(GATE)
+    request = ground.forge.propose(GATE, CONTENT)
+    where = "WHERE base_repo_id = (SELECT id FROM repository WHERE name = ?)"
+    with closing(sqlite3.connect(populated.authority.parent / "gitea.db", isolation_level=None)) as database:
+        query = f"SELECT status FROM pull_request {where}"
+        eventually(lambda: database.execute(query, (ground.name,)).fetchall() == [(MERGEABLE,)])
+        database.execute(f"UPDATE pull_request SET status = {CHECKING} {where}", (ground.name,))
+    eventually(lambda: ground.forge.merge(request) == "")
+    assert ground.forge.merged_by(request) == ground.forge.own_login()
