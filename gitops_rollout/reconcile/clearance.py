@@ -170,7 +170,7 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
             continue
         if _is_overruled(veto, trial):
             continue
-        is_fix = not change.is_first and (veto.completed or _is_later(trial, change.commits[0], veto))
+        is_fix = not change.is_first and (veto.completed or _may_be_fix(trial, veto))
         (earlier if is_fix else holding).append(recorded)
     return holding, earlier
 
@@ -199,6 +199,15 @@ def _is_overruled(veto: Veto, trial: Trial) -> bool:
     former = filter(None, map(change.history.get, change.state.stables))
     has_introduced = any(not veto.matches(change.workload.read_values(revision)) for revision in former)
     return not has_introduced or veto.completed or _is_later(trial, change.stable.commit, veto)
+
+
+def _may_be_fix(trial: Trial, veto: Veto) -> bool:
+    """Return whether the change came after a veto. Merely adding our workload to the source fixes nothing."""
+    change = trial.change
+    if not _is_later(trial, change.commits[0], veto):
+        return False
+    is_added = change.workload.values_at(veto.commit) is None
+    return not is_added or trial.shared.read_commit(veto.commit) != trial.shared.asked
 
 
 def _is_later(trial: Trial, commit: str, veto: Veto) -> bool:

@@ -167,7 +167,7 @@ class SharedValues:
             return self._has_had(own, self.change.stable_values)
         workload = self.change.workload
         oldest = self.past_attempts[-1].first if self.past_attempts else self.other.state
-        commit = self.change.commits[-1]
+        commit = workload.pipeline.head
         for _ in range(_MAX_COMMITS):
             is_followed = bool(commit) and workload.pipeline.is_ancestor(oldest.accepted.commit, commit)
             ours = workload.values_at(commit) if is_followed else None

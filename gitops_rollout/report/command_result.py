@@ -119,6 +119,8 @@ def _describe_serving(workload: WorkloadReport, state: State) -> str:
         return f"{name(state.stable)} keeps serving{share}"
     if state.phase is RolloutPhase.ROLLING_OUT:
         return f"{name(state.offered)} will serve"
+    if state.is_replacing_load:
+        return f"{name(state.candidate)} will serve, unless {name(state.offered)} is approved first"
     return f"{name(state.stable)} serves until {name(state.offered)} has rolled out"
 
 
@@ -205,10 +207,19 @@ def _awaits_first_gate(workload: WorkloadReport) -> bool:
     return state is not None and state.phase in (RolloutPhase.OFFERED, RolloutPhase.REPLACING)
 
 
+def _find_rollback_target(state: State) -> str | None:
+    if state.held is not None:
+        return state.held.revision
+    return state.candidate if state.is_replacing_rollback else state.offered
+
+
 def _lacks_pods(state: State) -> bool:
     """Return whether the target of a rollback is not published yet."""
-    target = state.held.revision if state.held is not None else state.offered
-    return target not in (None, state.stable, state.candidate if state.runs_candidate else None)
+    return _find_rollback_target(state) not in (
+        None,
+        state.stable,
+        state.candidate if state.runs_candidate else None,
+    )
 
 
 def _gated_rollback(workload: WorkloadReport, state: State, command: Command) -> CommandResult:
@@ -216,7 +227,7 @@ def _gated_rollback(workload: WorkloadReport, state: State, command: Command) ->
     name, status = workload_ref(workload.key), status_of(workload).message
     if command.immediate:
         return CommandResult(False, f"the rollback of {name} is recorded, but not published: {status}")
-    target = state.held.revision if state.held is not None else state.offered
+    target = _find_rollback_target(state)
     if target != state.offered:
         leaving = "its former pods have" if target == state.candidate else f"{state.candidate} has"
         headline = (

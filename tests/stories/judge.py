@@ -264,6 +264,8 @@ class Judge(Model):
         for verdict in self.list_own_verdicts(site):
             verdict.is_lifted = is_named and verdict.covers(target)
         site.stopped.discard(target)
+        if target not in (view.stable, *site.previous):
+            site.stopped.add(site.wanted.values)  # a person wants this revision instead of the source's
         if view.candidate not in (None, target):
             self._reject_rollout("rollback", site, view.candidate)
         elif target == view.stable and view.offered is not None:

@@ -131,16 +131,6 @@ STORIES = {
         rollback prod
         finish
     """,
-    "fix_follows_a_rollback_to_a_rejected_revision": """
-        pipelines prod
-        commit image=2
-        finish
-        rollback prod --now
-        finish
-        commit image=3
-        rollback prod --to 2
-        finish
-    """,
     "repeated_rollback_names_its_target_while_that_loads": """
         pipelines staging, eu after staging
         with strategy=Recreate proof=Cluster
@@ -192,6 +182,13 @@ STORIES = {
         commit image=2
         add eu after staging
         commit image=3 in eu
+    """,
+    "adding_a_region_is_no_fix_of_an_abort_beside_it": """
+        pipelines staging, eu after staging
+        commit image=3
+        abort eu
+        add new after staging
+        finish
     """,
     "new_region_does_not_start_on_an_aborted_image": """
         pipelines staging, eu after staging

@@ -138,10 +138,9 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     if target is None:
         return builder
     is_backward = _is_backward(builder, target)
-    is_repeated = state.held is not None and state.held.revision == target.id
     if command.revision.strip():
         builder = vetoes.lift(builder, [state.veto_of(target.id)])
-    if is_backward and not is_repeated:
+    if is_backward:
         builder = _veto_replaced(inputs, builder, target)
 
     source_digest = _source_digest(inputs, builder)
@@ -173,7 +172,8 @@ def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) ->
     is_decided = state.veto_of(newer) is not None and not state.has_rollout_to_stop
     if newer is not None and newer not in (target.id, *state.stables) and not is_decided:
         builder = vetoes.record(inputs, builder, "rollback", newer, state.stable)
-    if state.veto_of(state.stable) is not None and target.id == state.offered:
+    is_repeated = target.id in (state.running_or_offered, state.offered, state.held and state.held.revision)
+    if is_repeated and state.veto_of(state.stable) is not None:
         return builder
     return vetoes.record_rollback(inputs, builder, target.id)
 

@@ -37,8 +37,10 @@ def update_hold(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> Pl
 def _lasts(inputs: PlanInput, builder: PlanBuilder, held: Held, newest: Revision) -> bool:
     state = builder.state
     is_unchanged = newest.digest == held.insteadOf
-    is_vetoed = bool(vetoes.list_applying(inputs, builder, newest))
-    if is_unchanged and (is_vetoed or not held.temporary):
+    applying = vetoes.list_applying(inputs, builder, newest)
+    is_vetoed = bool(applying)
+    is_rejected_now = any(veto.commit == state.vetoes[-1].commit for veto in applying)
+    if is_unchanged and (is_rejected_now or not held.temporary):
         return True
     is_stopping = held.revision == state.stable and state.offered is not None
     if is_stopping or vetoes.list_holding(inputs, builder, newest):
