@@ -11,6 +11,7 @@ from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.report.command_result import command_result
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.rollout.state.phase import RolloutPhase
 from tests import gitrepo
 from tests.reconcile.support.fleet import PAIR, REGIONS, Fleet, with_args
 from tests.reconcile.support.specs import config, serving
@@ -211,6 +212,20 @@ def test_a_value_that_a_region_has_always_had_holds_nothing_there(tmp_path):
     fleet.commit(2, "staging", "us")
     fleet.finish("staging")
     assert (list_doubts(fleet, "us"), fleet.step("us")) == ([], True)
+
+
+def test_a_fix_replaces_a_held_rollout_that_has_no_spare_gpus(start):
+    rounds = "capacity: {maxSurge: 0, maxUnavailable: 1}"
+    fleet = start(REGIONS, f"strategy: Parallel, renames: Accepted, steps: [50%, 100%], {rounds}")
+    start_canary(fleet)
+    assert fleet.step("us")
+    fleet.abort("us")
+    assert "was aborted" in fleet.hold("eu")
+    fleet.commit(3)
+    fleet.finish("staging")
+    assert fleet.poll("eu").state.phase is RolloutPhase.ROLLING_BACK
+    fleet.finish("eu")
+    assert fleet.versions("eu") == (3, None, None)
 
 
 # Rollbacks

@@ -213,7 +213,8 @@ class Judge(Model):
         """Return the revisions that a plain `rollback` may go to. The first is the expected one."""
         view, rollback = site.view, site.rollback
         if rollback is not None:
-            return [rollback.target]
+            may_be_replaced = not rollback.is_started and site.list_commits_after(rollback.commit)
+            return [rollback.target, *filter(None, [view.candidate] if may_be_replaced else [])]
         own = [each for each in self.verdicts if (each.pipeline, each.kind) == (site.name, "rollback")]
         rejected = {verdict.revision for verdict in own if not verdict.is_lifted}
         if view.candidate is not None and view.leaving not in site.previous:
@@ -222,7 +223,8 @@ class Judge(Model):
         # The product may choose whether a revert or a lifted verdict counts, and when a repetition ends.
         never_rejected = [revision for revision in previous if all(each.revision != revision for each in own)]
         pending = view.offered if view.offered in previous else None
-        is_repeated = view.candidate or view.leaving not in (None, *site.previous)
+        is_given_up = view.leaving in site.previous and view.stable in rejected
+        is_repeated = view.candidate or (view.leaving and not is_given_up)
         others = (pending, site.reverted, view.stable if is_repeated else None)
         return [*previous[-1:], *never_rejected[-1:], *filter(None, others)]
 
@@ -253,7 +255,8 @@ class Judge(Model):
         elif outcome.now:
             has_effect = target in after.pods
         else:
-            has_effect = target in (after.offered, after.stable) or after.leaving is not None
+            must_wait = after.leaving is not None or (site.rollback is not None and site.rollback.is_started)
+            has_effect = target in (after.offered, after.stable) or must_wait
         if not has_effect:
             self.report(Rule.EFFECT, site, f"`rollback` should go to {target}, but leaves {after}")
         self._record_rollback(site, target, is_named=bool(outcome.to))

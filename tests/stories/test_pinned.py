@@ -141,6 +141,48 @@ STORIES = {
         rollback eu --now
         rollback eu
     """,
+    "rollback_names_a_target_that_the_source_asks_for_too": """
+        pipelines prod
+        commit image=2
+        finish
+        rollback prod --now
+        abort prod
+        revert
+        rollback prod
+        finish
+    """,
+    "rollback_to_an_older_rejected_revision_rejects_stable": """
+        pipelines prod
+        commit image=2
+        finish
+        rollback prod --now
+        commit image=3
+        finish
+        rollback prod --to 2
+        finish
+        rollback prod --now
+    """,
+    "fix_follows_a_rollout_that_has_stopped_stable_and_failed_elsewhere": """
+        pipelines staging, eu after staging, us after staging
+        with strategy=Recreate check=external
+        commit image=2
+        finish staging
+        approve eu
+        approve us
+        fail us
+        end
+    """,
+    "fix_follows_a_rollout_that_has_drained_stable_and_was_aborted_elsewhere": """
+        pipelines staging, eu after staging, us after staging
+        commit image=2
+        finish staging
+        approve eu
+        approve eu
+        approve eu
+        approve us
+        abort us
+        end
+    """,
     "rolling_back_further_keeps_the_first_verdict": """
         pipelines prod
         commit image=2 flag=2

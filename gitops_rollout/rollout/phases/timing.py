@@ -158,7 +158,7 @@ def _waking_deadline(kind: Kind, state: State, gate: Gate | None) -> datetime | 
 def _find_pipeline_hold(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Hold | None:
     """Return the hold of other pipelines. A failure that is newer than an override holds again."""
     offered = builder.history.get(builder.state.offered)
-    if offered is None or gate is None:
+    if offered is None or gate is None or builder.ends_for_correction:
         return None
     clearance = succession.find_clearance(inputs, builder, offered)
     promoted = _find_override(inputs, builder, gate)

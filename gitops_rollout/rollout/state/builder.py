@@ -37,6 +37,8 @@ class PlanBuilder:
     No gate that advances the rollout opens meanwhile. If one were merged before the next pass, traffic would
     have to be lowered again, and the scaling could wait forever.
     """
+    ends_for_correction: bool = False
+    """Whether a failure in another pipeline no longer holds this rollout, because its fix waits behind it."""
     previous: State | None = None
     """The state as it was read, before any phase changed it."""
     problems: tuple[Problem, ...] = ()

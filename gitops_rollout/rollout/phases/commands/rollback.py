@@ -137,7 +137,7 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     target = find_target(builder, command.revision)
     if target is None:
         return builder
-    is_backward = _is_backward(builder, target)
+    is_backward = _is_backward(inputs, builder, target)
     if command.revision.strip():
         builder = vetoes.lift(builder, [state.veto_of(target.id)])
     if is_backward:
@@ -149,20 +149,22 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     if state.held is not None and state.held.insteadOf == source_digest:
         is_kept_out = not state.held.temporary
     held = Held(target.id, source_digest, temporary=is_backward and not is_kept_out)
-    # A target that is also the source's revision needs no hold, and ends any earlier hold.
-    builder = builder.with_state(held=None if target.digest == source_digest else held)
+    # A target that is also the source's revision needs a hold only while a candidate is in its way.
+    must_wait = state.candidate is not None and target.id not in (state.stable, state.offered)
+    builder = builder.with_state(held=held if must_wait or target.digest != source_digest else None)
     # The command overrides an earlier rejection, and does not wait for a postponed rollout's next try.
     return builder.with_postponement(retryAt=None).with_state(rejected=None, superseded=None)
 
 
-def _is_backward(builder: PlanBuilder, target: Revision) -> bool:
+def _is_backward(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> bool:
     """Return whether the target is stable or older. `--to` can also name a newer or a rejected revision."""
     state = builder.state
     if target.id in (state.stable, *state.stables):
         return True
-    is_pinned = any(baseline.revision == target.id for baseline in state.baselines)
-    is_older = is_pinned or target.number < builder.history[state.stable].number
-    return is_older and state.veto_of(target.id) is None
+    stable = builder.history[state.stable]
+    if state.veto_of(target.id) is not None:  # a rollback has renumbered stable, so only the commits tell
+        return inputs.compare_commits is not None and inputs.is_later_commit(stable.commit, target.commit)
+    return target.number < stable.number or any(pinned.revision == target.id for pinned in state.baselines)
 
 
 def _veto_replaced(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> PlanBuilder:

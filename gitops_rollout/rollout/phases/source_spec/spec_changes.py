@@ -297,7 +297,8 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
     if started_rollback.must_finish(inputs, builder, wanted):
         return started_rollback.note_waiting(builder)
     if why := _why_rollout_ends_first(inputs, builder, state, wanted):
-        return builder.note("WAITING_FOR_ROLLOUT", why)
+        makes_way = _has_replaced_stable(inputs, builder) and succession.is_corrected(inputs, builder, wanted)
+        return replace(builder, ends_for_correction=makes_way).note("WAITING_FOR_ROLLOUT", why)
     # A candidate with its own object cannot be replaced in place, so it is rolled back first.
     has_own_object = state.candidate and not strategy_of(inputs.kind).one_object
     is_reverted = succession.is_held_revert(inputs, builder, wanted)
@@ -357,7 +358,10 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
     """Explain why a new revision does not replace the candidate now, or return ""."""
     message = "the new revision starts when this rollout has ended"
     remedy = "If the candidate is bad, abort it"
-    if _is_stable_unavailable(inputs, builder, state):
+    # A rollout that has failed in another pipeline is held, so it would never end.
+    can_return = not strategy_of(inputs.kind).one_object and not _has_replaced_stable(inputs, builder)
+    is_unavailable = _is_stable_unavailable(inputs, builder, state)
+    if is_unavailable and not (can_return and succession.is_corrected(inputs, builder, wanted)):
         return f"{message}, because stable cannot take the traffic back. {remedy}"
     if why := succession.why_successor_waits(inputs, builder, state, wanted):
         return why
@@ -367,6 +371,13 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
         return f"the new revision waits until the replicas of this round are ready. {remedy}"
     hold = inputs.desired.find_hold(HoldKind.ROOM)
     return f"the new revision waits for {hold}. {remedy}" if hold is not None else ""
+
+
+def _has_replaced_stable(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether only the candidate has pods, so that ending its rollout exposes nobody else to it."""
+    has_own_object = not strategy_of(inputs.kind).one_object
+    is_empty = has_own_object and stable_capacity.is_published_empty(inputs, builder)
+    return is_empty or builder.state.runs_without_stable
 
 
 def _is_stable_unavailable(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:

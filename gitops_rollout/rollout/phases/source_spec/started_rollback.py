@@ -36,17 +36,18 @@ def update_hold(inputs: PlanInput, builder: PlanBuilder, newest: Revision) -> Pl
 
 def _lasts(inputs: PlanInput, builder: PlanBuilder, held: Held, newest: Revision) -> bool:
     state = builder.state
+    if held.revision == newest.id:
+        return state.candidate is not None and held.revision not in (state.stable, state.offered)
     is_unchanged = newest.digest == held.insteadOf
     applying = vetoes.list_applying(inputs, builder, newest)
     is_vetoed = bool(applying)
     is_rejected_now = any(veto.commit == state.vetoes[-1].commit for veto in applying)
-    if is_unchanged and (is_rejected_now or not held.temporary):
-        return True
+    is_kept = is_unchanged and (is_rejected_now or not held.temporary)
     is_stopping = held.revision == state.stable and state.offered is not None
-    if is_stopping or vetoes.list_holding(inputs, builder, newest):
+    if is_kept or is_stopping or vetoes.list_holding(inputs, builder, newest):
         return True
     has_failed = state.rejected is not None and not state.is_declined
-    if held.revision in (newest.id, state.stable) or has_failed:
+    if held.revision == state.stable or has_failed:
         return False
     if builder.rolling_out and state.candidate == held.revision:
         # `must_finish` takes over, and `fix_forward` may then offer the newer revision beside it.

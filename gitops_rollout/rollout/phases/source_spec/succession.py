@@ -212,6 +212,15 @@ def why_successor_waits(inputs: PlanInput, builder: PlanBuilder, state: State, w
     return ""
 
 
+def is_corrected(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> bool:
+    """Return whether the candidate is rejected in another pipeline, and `wanted` may start."""
+    if not builder.rolling_out:
+        return False
+    candidate = builder.history[builder.state.candidate or ""]
+    is_rejected = find_clearance(inputs, builder, candidate).is_rejected
+    return is_rejected and find_start_hold(inputs, builder, wanted) is None
+
+
 def is_held_revert(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> bool:
     """Return whether `wanted` takes the candidate's change back, but may not start in its place."""
     is_revert = wanted.id not in builder.state.stables and _reverts_candidate(inputs, builder, wanted)
