@@ -214,14 +214,39 @@ def test_a_value_that_a_region_has_always_had_holds_nothing_there(tmp_path):
     assert (list_doubts(fleet, "us"), fleet.step("us")) == ([], True)
 
 
-def test_a_fix_replaces_a_held_rollout_that_has_no_spare_gpus(start):
-    rounds = "capacity: {maxSurge: 0, maxUnavailable: 1}"
-    fleet = start(REGIONS, f"strategy: Parallel, renames: Accepted, steps: [50%, 100%], {rounds}")
-    start_canary(fleet)
+ROUNDS = """\
+apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: chat, namespace: serving}
+spec:
+  workload: ms/chat
+  strategy: Parallel
+  renames: Accepted
+  steps: [50%, 100%]
+  capacity: {maxSurge: 0, maxUnavailable: 1}
+  gateway: {parentRefs: [{name: edge}], targetPort: 8000, implementation: istio}
+"""
+
+
+def test_a_fix_replaces_a_held_rollout_that_has_no_spare_gpus(tmp_path):
+    fleet = Fleet(World(tmp_path), REGIONS)
+
+    def commit(version):
+        files = {"chat.yaml": serving(image=f"engine:{version}"), "policy.yaml": ROUNDS}
+        fleet.world.commit({f"{name}/{file}": text for name in REGIONS for file, text in files.items()})
+        fleet.poll_all()
+
+    commit(1)
+    for name in REGIONS:
+        fleet.finish(name)
+    commit(2)
+    fleet.finish("staging")
+    while not fleet.poll("eu").state.published.has_traffic:
+        assert fleet.step("eu")
     assert fleet.step("us")
     fleet.abort("us")
     assert "was aborted" in fleet.hold("eu")
-    fleet.commit(3)
+    commit(3)
     fleet.finish("staging")
     assert fleet.poll("eu").state.phase is RolloutPhase.ROLLING_BACK
     fleet.finish("eu")
