@@ -170,7 +170,7 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
             continue
         if _is_overruled(veto, trial):
             continue
-        is_fix = not change.is_first and (veto.completed or _may_be_fix(trial, veto))
+        is_fix = not change.is_first and _may_be_fix(trial, veto)
         (earlier if is_fix else holding).append(recorded)
     return holding, earlier
 

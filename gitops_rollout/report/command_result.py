@@ -235,6 +235,10 @@ def _gated_rollback(workload: WorkloadReport, state: State, command: Command) ->
             f"{leaving} {'rolled out' if state.runs_candidate else 'left'}"
         )
         return CommandResult(True, f"{headline}: {status}", key=workload.key, headline=f"{headline}.")
+    if workload.hold is not None:
+        wait = f"{target} will serve, but its gate waits for {workload.hold}"
+        headline = f"Rollback of {name} is recorded.\n{wait}"
+        return CommandResult(True, headline, key=workload.key, headline=f"{headline}.")
     outcome = _describe_outcome(workload, state, command)
     at_once = f"gitops-rollout rollback {name} --to {target} --now"
     return CommandResult(

@@ -217,7 +217,7 @@ class Judge(Model):
             return [rollback.target, *filter(None, [view.candidate] if may_be_replaced else [])]
         own = [each for each in self.verdicts if (each.pipeline, each.kind) == (site.name, "rollback")]
         rejected = {verdict.revision for verdict in own if not verdict.is_lifted}
-        if view.candidate is not None and view.leaving not in site.previous:
+        if (view.candidate is not None or view.has_begun) and view.leaving not in site.previous:
             return [view.stable]
         previous = [revision for revision in site.previous if revision not in rejected]
         # The product may choose whether a revert or a lifted verdict counts, and when a repetition ends.
@@ -276,6 +276,7 @@ class Judge(Model):
         if target == view.stable:
             site.rollback = None
             return
+        self._reject_skipped(site, target)
         changes = list_changes(target, view.stable)
         if all(verdict.values != changes for verdict in self.list_own_verdicts(site)):
             self.reject("rollback", site, view.stable, target)
@@ -283,6 +284,13 @@ class Judge(Model):
             site.stopped.add(site.wanted.values)  # the repetition may count as a new verdict
         if site.rollback is None or site.rollback.target != target or not site.rollback.is_command:
             site.rollback = Rollback(target, self.commit, is_started=target in view.pods)
+
+    def _reject_skipped(self, site, target):
+        """A rollback over several revisions may hold the changes of each."""
+        for skipped in site.previous[site.previous.index(target) + 1 :] if target in site.previous else ():
+            self.reject("check", site, skipped, target)
+            if self.verdicts[-1].touches(site.wanted.values):
+                site.stopped.add(site.wanted.values)
 
     def _judge_retry_command(self, site, outcome, after):
         view, own = site.view, self.list_own_verdicts(site)
@@ -340,7 +348,10 @@ class Judge(Model):
         elif wanted.hold == "suspend" or view.offered in site.stopped:
             return
         elif (rollback := site.rollback) is not None:
-            if rollback.is_started or not site.list_commits_after(rollback.commit):
+            was_rejected = any(verdict.revision == rollback.target for verdict in self.verdicts)
+            is_cleared = rollback.target in site.previous and not was_rejected
+            is_due = is_cleared and not site.list_commits_after(rollback.commit)
+            if rollback.is_started or is_due:
                 self.report(Rule.FINISHES, site, f"the rollback to {rollback.target} stops at {view}")
         elif view.stable != wanted.values and not self._may_wait(site):
             self.report(Rule.PROGRESS, site, f"the source has {wanted.values}, but it stays at {view}")

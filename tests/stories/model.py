@@ -91,6 +91,8 @@ class Site:
         own = [number for number, wanted in enumerate(self.source) if wanted.values == revision]
         first = max((number for number in own if number in self.seen), default=min(own, default=0))
         counts = [self.source[first].replicas]
+        if first not in self.seen:  # a new region starts on an earlier revision, with its overlay of today
+            counts.append(self.source[self.seen[0]].replicas)
         for old, new in zip(self.source[first:], self.source[first + 1 :], strict=False):
             if new.values == revision or (old.values == new.values and old.replicas != new.replicas):
                 counts.append(new.replicas)

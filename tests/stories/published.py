@@ -23,6 +23,8 @@ class View:
     """The id of each recorded revision, oldest first."""
     leaving: Values | None = None
     """A stopped candidate that is still on its way out, with or without published pods."""
+    has_begun: bool = False
+    """Whether the offered revision has taken a step. Scaling down may have removed its pods since."""
 
     @property
     def candidate(self):
@@ -79,7 +81,8 @@ def read_view(files, name):
                 traffic.update(own)
     ids = {values: revision for revision, values in by_id.items()}
     leaving = by_id.get(state["candidate"]) if state["candidate"] != state["offered"] else None
-    return View(stable, by_id.get(state["offered"]), pods, frozenset(traffic), ids, leaving)
+    has_begun = state["candidate"] is not None and leaving is None
+    return View(stable, by_id.get(state["offered"]), pods, frozenset(traffic), ids, leaving, has_begun)
 
 
 def _read_template(workload):

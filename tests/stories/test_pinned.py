@@ -183,6 +183,24 @@ STORIES = {
         abort us
         end
     """,
+    "rollback_can_be_repeated_while_a_fix_is_offered_beside_it": """
+        pipelines prod
+        with strategy=Recreate proof=Cluster newer=Replace
+        commit image=2
+        finish
+        commit image=3
+        rollback prod --now, no pass
+        rollback prod --now
+    """,
+    "image_stays_held_where_nobody_has_committed_it_again": """
+        pipelines staging, eu after staging
+        with tags=overlay
+        commit image=2
+        abort staging
+        commit image=3 in staging
+        revert
+        finish
+    """,
     "rolling_back_further_keeps_the_first_verdict": """
         pipelines prod
         commit image=2 flag=2

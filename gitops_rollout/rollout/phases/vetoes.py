@@ -37,6 +37,8 @@ def record(
     differences = [compare_fields(_read_values(inputs, old, like=new), values) for old in olds]
     fields = frozenset.intersection(*differences) or differences[0]
     vetoed = tuple(VetoedValue.read(values, field) for field in sorted(fields))
+    if (earlier := state.veto_of(new.id)) is not None and {*earlier.values} <= {*vetoed}:
+        vetoed = earlier.values  # more values would hold fewer revisions
     veto = Veto(new.id, state.attempt, command, vetoed)
     if inputs.command is not None:
         name = inputs.command.by.partition(" <")[0]

@@ -280,4 +280,4 @@ def is_published(state: State, revision_id: str) -> bool:
     """Return whether the output branch gives replicas to this revision. Its traffic may still be due."""
     if state.offered is None:
         return state.stable == revision_id
-    return state.phase is RolloutPhase.ROLLING_OUT and state.candidate == revision_id
+    return state.runs_candidate and state.candidate == revision_id
