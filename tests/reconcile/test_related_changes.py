@@ -131,6 +131,8 @@ def test_commits_for_each_cluster_are_related_by_their_values(start):
     fleet.commit(2, "us")
     (doubt,) = fleet.poll("us").doubts
     assert "which was aborted in eu" in doubt.message
+    fleet.commit(1, "us")
+    fleet.poll("us")
     fleet.commit(3, "us")
     assert fleet.hold("us") == ABORTED.format("staging")
 

@@ -54,8 +54,8 @@ def test_a_repeated_abort_writes_nothing_and_says_so(canary: Team) -> None:
     canary("abort", *CHAT)
     before = gitrepo.branches(canary.output)
     result = canary("abort", *CHAT)
-    assert (result.code, gitrepo.branches(canary.output)) == (1, before)
-    assert "it is rolling back already" in result.err.splitlines()[0]
+    assert (result.code, gitrepo.branches(canary.output)) == (0, before)
+    assert result.out.startswith("Already aborted ms/chat -n serving.\n")
 
 
 @pytest.mark.parametrize("command", ["abort", "rollback", "gate decline", "gate approve", "promote --to 50%"])

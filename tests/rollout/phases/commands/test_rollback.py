@@ -43,7 +43,7 @@ def test_repeating_it_goes_no_further_back():
 def test_during_a_rollout_it_returns_to_stable_at_once():
     stage = released("a", "b").source(groups("c")).settle().through("1").run_command(BACK)
     assert stage.image == "b"
-    assert "rolling back" in stage.refusal(BACK)
+    assert stage.run_command(BACK).image == "b"
 
 
 def test_a_merged_complete_gate_counts_before_the_target_is_chosen():
