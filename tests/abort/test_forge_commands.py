@@ -152,7 +152,7 @@ def test_on_call_approves_aborts_and_retries_on_gitea(
 
     site.serve_while_commands_wait(monkeypatch)
     ran = site.as_person(token, "abort", *CHAT, signing={"sshKeyFile": "/run/secrets/missing-key"})
-    assert (ran.code, "rolling back already" in ran.err) == (1, True), ran
+    assert (ran.code, ran.out.startswith("Already aborted")) == (0, True), ran
     ran = site.as_person(token, "gate", "retry", *CHAT, signing={"sshKeyFile": "/run/secrets/missing-key"})
     assert (ran.code, ran.out.startswith("Retried")) == (0, True), ran
     assert {gate.author for gate in site.gates("chat")} == {gitea_testbed.BOT}
