@@ -117,6 +117,11 @@ class WorkloadRecord:
             if not earlier:
                 return
 
+    def find_commit_before(self, attempt: int) -> str:
+        """Return the source commit that the workload had accepted before an attempt; empty if unknown."""
+        states = (state for _, state in self._lineage.states() if state.attempt < attempt)
+        return next((state.accepted.commit for state in states), "")
+
     def revision(self, name: str) -> Revision | None:
         """Read a revision, also if it has been pruned since."""
         if name not in self._revisions:

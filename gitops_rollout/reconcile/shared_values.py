@@ -167,9 +167,10 @@ class SharedValues:
             return self._has_had(own, self.change.stable_values)
         workload = self.change.workload
         oldest = self.past_attempts[-1].first if self.past_attempts else self.other.state
+        since = self.other.find_commit_before(oldest.attempt) or oldest.accepted.commit
         commit = workload.pipeline.head
         for _ in range(_MAX_COMMITS):
-            is_followed = bool(commit) and workload.pipeline.is_ancestor(oldest.accepted.commit, commit)
+            is_followed = bool(commit) and workload.pipeline.is_ancestor(since, commit)
             ours = workload.values_at(commit) if is_followed else None
             if ours is None:
                 break

@@ -283,7 +283,8 @@ class Judge(Model):
         elif changes <= list_changes(target, site.wanted.values):
             site.stopped.add(site.wanted.values)  # the repetition may count as a new verdict
         if site.rollback is None or site.rollback.target != target or not site.rollback.is_command:
-            site.rollback = Rollback(target, self.commit, is_started=target in view.pods)
+            is_started = target in view.pods and view.leaving != target
+            site.rollback = Rollback(target, self.commit, is_started=is_started)
 
     def _reject_skipped(self, site, target):
         """A rollback over several revisions may hold the changes of each."""

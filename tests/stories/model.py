@@ -146,7 +146,7 @@ class Model:
             self._record_stable(site, old.stable, view.stable)
         candidate = view.candidate
         if site.rollback is not None and site.rollback.target == candidate:
-            site.rollback.is_started = True
+            site.rollback.is_started |= view.leaving != candidate
         elif candidate is not None and candidate not in old.pods:
             site.rollback = None
             if candidate in site.previous:

@@ -236,6 +236,13 @@ STORIES = {
         add eu after staging
         commit image=4 in staging
     """,
+    "new_region_has_shared_a_tag_in_a_commit_that_no_pass_has_seen": """
+        pipelines staging
+        with tags=overlay
+        commit image=2, no pass
+        add eu after staging, no pass
+        commit image=3 in eu
+    """,
     "new_region_does_not_start_on_a_tag_of_its_own": """
         pipelines staging
         with tags=overlay
