@@ -1,6 +1,6 @@
 """The immutable builder that the planning phases pass from one to the next."""
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Unpack
 
 from gitops_rollout.api.json_values import Object
@@ -37,7 +37,7 @@ class PlanBuilder:
     No gate that advances the rollout opens meanwhile. If one were merged before the next pass, traffic would
     have to be lowered again, and the scaling could wait forever.
     """
-    ends_for_correction: bool = False
+    ends_for_correction: bool = field(default=False, kw_only=True)
     """Whether a failure in another pipeline no longer holds this rollout, because its fix waits behind it."""
     previous: State | None = None
     """The state as it was read, before any phase changed it."""
