@@ -244,8 +244,10 @@ def test_a_corrected_revision_does_not_wait_for_one_without_room(capacity, free)
 
 def test_rollback_keeps_a_withdrawn_revision_from_returning():
     pool, chat = postponed()
-    assert not chat.refusal(Command(CommandKind.ROLLBACK))
-    chat.run_pass(Command(CommandKind.ROLLBACK))
+    assert "has no pods; to withdraw it" in chat.refusal(Command(CommandKind.ROLLBACK))
+    to_stable = Command(CommandKind.ROLLBACK, revision=chat.state.stable)
+    assert not chat.refusal(to_stable)
+    chat.run_pass(to_stable)
     pool.run(4)
     assert (chat.split, chat.state.offered, chat.state.postponed) == ((4, 0, 0), None, None)
 
