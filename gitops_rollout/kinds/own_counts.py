@@ -68,7 +68,7 @@ def with_own_counts(controls: Object, by_revision: Mapping[str, OwnCounts]) -> O
 
 
 def with_full_counts(controls: Object) -> Object:
-    """Give every revision back the replicas that it has stopped to make room for a candidate."""
+    """Restore the replica counts that were lowered to make room for a candidate."""
     by_revision = read_own_counts(controls)
     restored = {
         revision: replace(own, replicas=own.full, full={})

@@ -176,7 +176,7 @@ def _list_vetoes(trial: Trial) -> tuple[list[Veto], list[Veto]]:
 
 
 def _rename_fields(veto: Veto, trial: Trial) -> Veto:
-    """Give a veto's fields our names for components and containers."""
+    """Rename the components and containers in another pipeline's veto to those of this workload."""
     revision = trial.other.revision(veto.revision)
     theirs = [*(trial.other.read_values(revision) if revision is not None else ()), *veto.fields]
     return veto.with_fields(pair_fields(theirs, trial.change.values))

@@ -86,7 +86,7 @@ class UrgentPass:
         return retry_lost_races(lambda: urgent._attempt(listed.pop() if listed else list_refs(), now))
 
     def _with_source_head(self) -> "UrgentPass":
-        """Tell the commands which commits came before them, if the source answers at once."""
+        """Set each command's `source_head`, unless the source takes more than `_SOURCE_SECONDS` to answer."""
         reconciler = self.reconciler
         ref = f"refs/heads/{reconciler.pipeline.source.branch}"
         try:

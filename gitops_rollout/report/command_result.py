@@ -83,7 +83,7 @@ def _served_abort_result(key: WorkloadKey, command: Command, state: State) -> Co
 
 
 def _describe_outcome(workload: WorkloadReport, state: State, command: Command | None) -> str:
-    """Say which revision will serve, and what the command keeps from rolling out."""
+    """Describe the revision that will serve, and the veto of an abort or a rollback."""
     serving = f"{_describe_serving(workload, state)}."
     if command is None or command.kind not in (CommandKind.ABORT, CommandKind.ROLLBACK):
         return serving

@@ -90,7 +90,7 @@ def record_former_decision(inputs: PlanInput, builder: PlanBuilder, newest: Revi
 
 
 def date_vetoes(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Give the source's head to the vetoes that lack one. In doubt, a commit came before the decision."""
+    """Set each empty `Veto.commit` to the source's head. All commits so far then count as before the veto."""
     vetoes = builder.state.vetoes
     if inputs.desired.presence is Presence.UNSEEN or all(veto.commit for veto in vetoes):
         return builder
@@ -167,7 +167,7 @@ def find_clearance(inputs: PlanInput, builder: PlanBuilder, revision: Revision) 
 
 
 def note_held(inputs: PlanInput, builder: PlanBuilder, revision: Revision, veto: Veto) -> PlanBuilder:
-    """Say why the source's revision is not offered. The status names the rejected revision itself."""
+    """Warn that a veto holds the source's revision, unless that is the rejected revision itself."""
     if revision.id == veto.revision:
         return builder
     message = (

@@ -158,7 +158,7 @@ def _list_retried(inputs: PlanInput, builder: PlanBuilder) -> list[Veto | None]:
 
 
 def _resume(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> PlanBuilder:
-    """Give up a rollback that keeps a new revision waiting, or else follow the source again."""
+    """End a stuck rollback, or else lift the hold of `rollback` and the vetoes of the source's revision."""
     if stuck_rollback.can_give_up(inputs, builder):
         return stuck_rollback.give_up(inputs, builder)
     return vetoes.lift(builder, _list_source_vetoes(inputs, builder)).with_state(held=None)
