@@ -57,6 +57,11 @@ def read_results(file):
     return {(result["case"], result["against"]): result for result in map(json.loads, lines)}
 
 
+def append_result(file, case, label, kind, result):
+    with file.open("a") as stream:
+        stream.write(json.dumps({"case": case, "label": label, "against": kind, **result}) + "\n")
+
+
 def measure(cases, kind, folder, file):
     for setup, group in groupby(cases, lambda case: case.setup):
         missing = [case for case in group if (str(case), kind) not in read_results(file)]
@@ -66,9 +71,7 @@ def measure(cases, kind, folder, file):
             for case in missing:
                 with serve(setup, case.revision, folder) as url:
                     result = probe(url, "--against", stable, *_OPTIONS)
-                with file.open("a") as stream:
-                    entry = {"case": str(case), "label": case.label, "against": kind, **result}
-                    stream.write(json.dumps(entry) + "\n")
+                append_result(file, str(case), case.label, kind, result)
                 print(f"{case}: {describe(result)}, {result['seconds']} s", flush=True)
 
 

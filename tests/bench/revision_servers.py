@@ -44,8 +44,10 @@ def write_weights(size, revision, folder):
         real_weights.quantise(full, path, revision.weights)
     if revision.rope_factor == 1:
         return path
-    edited = shutil.copy(path, path.with_stem(f"{path.stem}-rope{revision.rope_factor}"))
-    gguf.GGUFReader(edited, "r+").fields["llama.rope.freq_base"].parts[-1][0] *= revision.rope_factor
+    edited = path.with_stem(f"{path.stem}-rope{revision.rope_factor}")
+    with real_weights.write_atomically(edited) as partial:
+        shutil.copy(path, partial)
+        gguf.GGUFReader(partial, "r+").fields["llama.rope.freq_base"].parts[-1][0] *= revision.rope_factor
     return edited
 
 
@@ -64,8 +66,13 @@ def _serve_llama(weights, revision):
 
 
 def _install_llama(package):
+    return install_server(package, "llama-server")
+
+
+def install_server(package, name):
+    """Install a conda-forge package into the user's cache, and return the path of its program."""
     prefix = cached(package.replace("=", "-")) / "conda"
-    server = prefix / "bin" / "llama-server"
+    server = prefix / "bin" / name
     if not server.exists():
         options = ["--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
         subprocess.run(["micromamba", "create", *options, "--prefix", prefix, package], check=True)

@@ -44,13 +44,14 @@ class Server:
 
 
 @contextmanager
-def serve(home, **variables):
+def serve(home, *, executable=None, **variables):
+    """`executable` is the path of another release."""
     with reserve_port() as port, requests.Session() as session:
         session.trust_env = False
         variables |= {"HOME": str(home), "OLLAMA_HOST": f"127.0.0.1:{port}", "OLLAMA_NO_CLOUD": "1"}
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         with subprocess.Popen(
-            [program("ollama"), "serve"], env=variables, process_group=0, **quiet
+            [executable or program("ollama"), "serve"], env=variables, process_group=0, **quiet
         ) as process:
             try:
                 server = Server(port, session)
