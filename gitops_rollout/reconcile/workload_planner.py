@@ -37,6 +37,7 @@ from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state.gate import COMPLETE
 from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
 from gitops_rollout.rollout.traffic.routing import changed_components
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
@@ -107,9 +108,10 @@ class WorkloadPlanner:
         key = location.key
         desired = inputs.desired
         command = inputs.command
-        if command is not None and not (command.override and command.reason and desired.spec is not None):
-            raise Refused(f"{workload_ref(key)}: it is not published yet")
-        if desired.spec is None or (desired.policy is None and location.kind.needs_opt_in):
+        is_managed = desired.policy is not None or not location.kind.needs_opt_in
+        if command is not None and (why := _why_refused(command, desired.spec is not None and is_managed)):
+            raise Refused(f"{workload_ref(key)}: {why}")
+        if desired.spec is None or not is_managed:
             problems = desired.problems if desired.spec else snapshot.source.refused.get(key, ())
             return WorkloadReport(key, problems=problems)
         if published.occupied_paths:
@@ -196,3 +198,10 @@ class WorkloadPlanner:
         if conflict is None:
             return desired
         return replace(desired, problems=(*desired.problems, conflict), route_obstructed=True)
+
+
+def _why_refused(command: Command, is_publishable: bool) -> str:
+    """Before the first publication, only `promote --override` does anything."""
+    if not (command.override and command.reason and is_publishable):
+        return "it is not published yet"
+    return "" if command.step == COMPLETE else f"a first publication has no steps; use --to {COMPLETE}"

@@ -105,6 +105,8 @@ def test_only_an_override_publishes_an_aborted_image_that_the_region_pins(fleet)
     promote = {"kind": CommandKind.PROMOTE, "step": "complete", "reason": "other GPUs"}
     with pytest.raises(Refused, match="not published yet"):
         fleet.poll("eu", Command(**promote))
+    with pytest.raises(Refused, match="has no steps"):
+        fleet.poll("eu", Command(**promote | {"step": "half"}, override=True))
     fleet.poll("eu", Command(**promote, override=True))
     assert fleet.versions("eu") == (2, None, None)
 

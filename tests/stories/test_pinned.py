@@ -265,6 +265,17 @@ STORIES = {
         add us after staging
         finish us
     """,
+    "cancelled_rollback_lets_a_fix_of_an_earlier_abort_go_on": """
+        pipelines staging, eu after staging
+        commit image=3
+        finish
+        commit flag=4
+        abort eu
+        commit image=6
+        rollback eu --now
+        rollback eu --to 3
+        finish
+    """,
     "new_region_starts_on_the_newest_base_that_has_passed": """
         pipelines staging
         commit image=2
