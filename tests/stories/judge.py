@@ -3,6 +3,7 @@
 import re
 from dataclasses import dataclass, field
 from enum import Enum
+from itertools import pairwise
 
 from tests.stories.model import Model, Rollback, list_changes
 
@@ -61,8 +62,10 @@ class Judge(Model):
     def judge_pass(self, site, views):
         for view in views:
             self.judge_view(site, view)
-        site.seen.append(self.commit)
         view = site.view
+        if view.stable is None:
+            return
+        site.seen.append(self.commit)
         least = site.find_least_count(view.stable)
         if set(view.pods) == {view.stable} and view.pods[view.stable] < least:
             self.report(Rule.COUNT, site, f"stable should keep {least} replicas, but has {view}")
@@ -81,7 +84,7 @@ class Judge(Model):
             if not _NAMES_VERDICT.search(text):
                 self.report(Rule.VERDICT_TEXT, site, f"the gate of {revision} does not mention {verdict}")
         changed = {name for name, _ in list_changes(site.view.stable, revision)}
-        is_untried = changed == {"local"} and site.after and revision not in site.passed
+        is_untried = changed == {"local"} and revision.local and site.after and revision not in site.passed
         if is_untried and site.overridden != revision and not _SAYS_UNTRIED.search(text):
             self.report(Rule.UNTRIED_TEXT, site, f"the gate of {revision} does not say so")
 
@@ -266,6 +269,7 @@ class Judge(Model):
         view = site.view
         for verdict in self.list_own_verdicts(site):
             verdict.is_lifted = is_named and verdict.covers(target)
+        site.stopped.add(view.leaving)
         site.stopped.discard(target)
         if target not in (view.stable, *site.previous):
             site.stopped.add(site.wanted.values)  # a person wants this revision instead of the source's
@@ -288,8 +292,9 @@ class Judge(Model):
 
     def _reject_skipped(self, site, target):
         """A rollback over several revisions may hold the changes of each."""
-        for skipped in site.previous[site.previous.index(target) + 1 :] if target in site.previous else ():
-            self.reject("check", site, skipped, target)
+        undone = site.previous[site.previous.index(target) :] if target in site.previous else ()
+        for older, newer in pairwise((*undone, site.view.stable) if undone[1:] else ()):
+            self.reject("check", site, newer, older)
             if self.verdicts[-1].touches(site.wanted.values):
                 site.stopped.add(site.wanted.values)
 
@@ -346,7 +351,7 @@ class Judge(Model):
         if view.stable is None:
             if not wanted.hold and (cleared := self._find_cleared(site)):
                 self.report(Rule.FIRST, site, f"nothing is published, although {cleared} has passed")
-        elif wanted.hold == "suspend" or view.offered in site.stopped:
+        elif wanted.hold == "suspend" or view.offered in site.stopped - {None}:
             return
         elif (rollback := site.rollback) is not None:
             was_rejected = any(verdict.revision == rollback.target for verdict in self.verdicts)

@@ -60,7 +60,7 @@ class Site:
     """`Wanted` at each source commit. Before a region was added, that is its predecessor's."""
     view: View = field(default_factory=View)
     seen: list = field(default_factory=list)
-    """The source commits that its passes have read."""
+    """The source commits that its passes have read, from its first publication on."""
     previous: list = field(default_factory=list)
     """The former stable revisions that no completed rollback or revert has left or skipped, oldest first."""
     reverted: Values | None = None
