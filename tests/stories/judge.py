@@ -258,7 +258,8 @@ class Judge(Model):
         elif outcome.now:
             has_effect = target in after.pods
         else:
-            must_wait = after.leaving is not None or (site.rollback is not None and site.rollback.is_started)
+            is_rolling_back = site.rollback is not None and site.rollback.is_started
+            must_wait = after.leaving is not None or is_rolling_back or after.candidate in site.previous
             has_effect = target in (after.offered, after.stable) or must_wait
         if not has_effect:
             self.report(Rule.EFFECT, site, f"`rollback` should go to {target}, but leaves {after}")
@@ -283,7 +284,10 @@ class Judge(Model):
         self._reject_skipped(site, target)
         changes = list_changes(target, view.stable)
         if all(verdict.values != changes for verdict in self.list_own_verdicts(site)):
-            self.reject("rollback", site, view.stable, target)
+            # Going forward again says nothing against stable.
+            first = next(wanted.values for wanted in site.source if wanted.values in (target, view.stable))
+            is_backward = target in site.previous or first == target
+            self.reject("rollback" if is_backward else "check", site, view.stable, target)
         elif changes <= list_changes(target, site.wanted.values):
             site.stopped.add(site.wanted.values)  # the repetition may count as a new verdict
         if site.rollback is None or site.rollback.target != target or not site.rollback.is_command:
@@ -311,7 +315,9 @@ class Judge(Model):
             verdict.is_lifted = verdict is own[-1] or any(map(verdict.covers, concerned))
         site.stopped.discard(after.offered)
         if site.rollback is not None and after.offered != site.rollback.target:
-            site.rollback = None
+            # A fix may be offered beside the target, which goes on loading.
+            goes_on = after.offered is not None and site.rollback.target in after.pods
+            site.rollback = site.rollback if goes_on else None
         return [after.stable, after.offered, site.wanted.values]
 
     _judge_resume_command = _judge_retry_command

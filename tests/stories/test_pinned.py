@@ -276,6 +276,19 @@ STORIES = {
         rollback eu --to 3
         finish
     """,
+    "repeated_rollback_does_not_hold_a_fix_that_came_between": """
+        pipelines prod
+        commit image=2
+        finish
+        commit image=3
+        approve prod
+        rollback prod --now
+        finish
+        rollback prod
+        commit flag=4
+        rollback prod --now --to 1
+        finish
+    """,
     "new_region_starts_on_the_newest_base_that_has_passed": """
         pipelines staging
         commit image=2

@@ -39,12 +39,8 @@ def _lasts(inputs: PlanInput, builder: PlanBuilder, held: Held, newest: Revision
     if held.revision == newest.id:
         return state.candidate is not None and held.revision not in (state.stable, state.offered)
     is_unchanged = newest.digest == held.insteadOf
-    applying = vetoes.list_applying(inputs, builder, newest)
-    is_vetoed = bool(applying)
-    is_rejected_now = any(
-        veto.command == "rollback" and veto.commit == state.vetoes[-1].commit for veto in applying
-    )
-    is_kept = is_unchanged and (is_rejected_now or not held.temporary)
+    is_vetoed = bool(vetoes.list_applying(inputs, builder, newest))
+    is_kept = is_unchanged and not held.temporary
     is_stopping = held.revision == state.stable and state.offered is not None
     if is_kept or is_stopping or vetoes.list_holding(inputs, builder, newest):
         return True
