@@ -239,6 +239,8 @@ class Judge(Model):
             return view.candidate is not None and (view.leaving is None or is_repeated)
         if view.leaving or (outcome.now and view.candidate not in (None, target)):
             return False  # the candidate may have to leave first
+        if outcome.now and any(verdict.revision == target for verdict in self.list_own_verdicts(site)):
+            return False  # a rejected revision may need a gate, also if its rollback was given up
         return target in site.previous[-2:] or (outcome.to and not outcome.now)
 
     def _judge_rollback_command(self, site, outcome, after):

@@ -50,9 +50,11 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
 
     window = builder.policy.rollback_window
     if command.immediate and target.id not in (state.stable, *state.stables[:window]):
+        veto = state.veto_of(target.id)
+        cause = veto.outcome if veto is not None else "is not among them"
         return (
             f"--now only returns to the last {plural(window, 'stable revision')} (rollbackWindow), and "
-            f"{target.id} is not among them: leave out --now, and merge its gates"
+            f"{target.id} {cause}: leave out --now, and merge its gates"
         )
     # `mixes` explains why the target cannot run next to stable in one object.
     return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).mixes(inputs, builder, target.id)
