@@ -120,7 +120,11 @@ class Judge(Model):
             rule = Rule.FIRST if site.view.stable is None else None
             if rule and verdict.pipeline in verdict.accepted_in:
                 continue  # a first publication has no gate, and these values have become stable after all
-            if revision not in site.list_commits_after(verdict.commit):
+            # Adding a region is no fix by itself, but it may come with one.
+            may_be_fix = site.added > verdict.commit and self.sites[verdict.pipeline].list_commits_after(
+                verdict.commit
+            )
+            if revision not in site.list_commits_after(verdict.commit) and not may_be_fix:
                 self.report(rule or Rule.HELD, site, f"{revision} gets pods or traffic despite {verdict}")
             elif starts and (site.name, revision) not in verdict.merged:
                 self.report(rule or Rule.MERGED, site, f"{revision} starts without a merge despite {verdict}")
@@ -285,7 +289,7 @@ class Judge(Model):
             return
         self._reject_skipped(site, target)
         changes = list_changes(target, view.stable)
-        if all(verdict.values != changes for verdict in self.list_own_verdicts(site)):
+        if all((each.kind, each.values) != ("rollback", changes) for each in self.list_own_verdicts(site)):
             # Going forward again says nothing against stable.
             first = next(wanted.values for wanted in site.source if wanted.values in (target, view.stable))
             is_backward = target in site.previous or first == target

@@ -58,6 +58,8 @@ class Site:
     after: tuple
     source: list
     """`Wanted` at each source commit. Before a region was added, that is its predecessor's."""
+    added: int = 0
+    """The number of the commit that added it."""
     view: View = field(default_factory=View)
     seen: list = field(default_factory=list)
     """The source commits that its passes have read, from its first publication on."""
@@ -113,7 +115,7 @@ class Model:
             if name not in self.sites:
                 past = self.sites[after[name][0]].source[:-1] if after[name] else []
                 past = [own._replace(values=old.values._replace(local=0)) for old in past]
-                self.sites[name] = Site(name, after[name], past)
+                self.sites[name] = Site(name, after[name], past, added=len(past))
             self.sites[name].source.append(own)
 
     def list_earlier(self, site):
