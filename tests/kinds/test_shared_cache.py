@@ -55,6 +55,15 @@ def workload(flags, variables=None, volume="persistentVolumeClaim"):
         (FILES, {}, True),
         (connector("OffloadingConnector", shared_storage_path="/unmounted"), {}, False),
         (connector("NixlConnector"), {}, False),
+        ("--kv-transfer-config.kv_connector=NixlConnector", {}, False),
+        ("--connector nixl", {}, False),
+        (connector("LMCacheMPConnector"), {}, True),
+        (connector("LMCacheMPConnector", **{"lmcache.mp.server_urls": "tcp://cache:5555"}), {}, True),
+        ('--kv-transfer-config "$(cat /etc/lmcache/transfer.json)"', {}, True),
+        ("--kv-transfer-config $KV_CONFIG", {}, True),
+        (connector("FutureConnector"), {}, True),
+        (connector("MultiConnector", connectors=[{"kv_connector": "NixlConnector"}]), {}, False),
+        (connector("MultiConnector", connectors=[{"kv_connector": "FlexKVConnectorV1"}]), {}, True),
     ],
 )
 def test_only_a_store_outside_the_pod_is_shared(flags, variables, is_shared):
@@ -87,6 +96,18 @@ def test_only_other_weights_or_another_format_conflict(flags, subject):
 )
 def test_a_store_of_its_own_ends_the_conflict(old, new):
     assert describe_cache_conflict(old, new) == ""
+
+
+@pytest.mark.parametrize("path", ["label", "envFrom"])
+def test_a_store_that_the_spec_does_not_name_is_shared(path):
+    specs = [workload(f"{LMCACHE * (path == 'envFrom')} --revision {number}") for number in (1, 2)]
+    for spec in specs:
+        template = spec["spec"]["template"]["roles"][0]["entryTemplate"]
+        if path == "label":
+            template["metadata"] = {"labels": {"lmcache.ai/lmcache-inject": "true"}}
+        else:
+            template["spec"]["containers"][0]["envFrom"] = [{"configMapRef": {"name": "cache"}}]
+    assert "same LMCache store, but differ in weights" in describe_cache_conflict(*specs)
 
 
 @pytest.mark.slow
