@@ -6,6 +6,7 @@ environment of the git commands that contact a server, which only the same user 
 arguments, configuration, URLs or messages.
 """
 
+import codecs
 import os
 from dataclasses import dataclass
 from pathlib import Path
@@ -36,6 +37,12 @@ class Token(Protocol):
         ...
 
 
+class UnusableSecret(CredentialsRefused):
+    def __init__(self, source: object, cause: str) -> None:
+        super().__init__(f"the secret in {source} {cause}")
+        self.cause = cause
+
+
 @dataclass(frozen=True, slots=True)
 class SecretReader:
     """Reads a secret from either a file or an environment variable."""
@@ -48,14 +55,14 @@ class SecretReader:
             raise BadSettings("name either a file or an environment variable for the secret")
 
     def read(self) -> str:
-        """Read the secret without its trailing newline.
+        """Read the secret, without line ends and blank lines.
 
         Raises CredentialsRefused if it is missing or invalid.
         """
-        secret = self._text().rstrip("\r\n")
-        if not secret or not secret.isprintable():
-            raise CredentialsRefused(f"the secret in {self} is empty or is not one printable line")
-        return secret
+        lines = [line for line in self._text().splitlines() if line.strip()]
+        if len(lines) != 1 or not lines[0].isprintable():
+            raise UnusableSecret(self, "is empty or is not one printable line")
+        return lines[0]
 
     def read_all(self) -> tuple[str, ...]:
         """Read one secret per line, so that the old and the new one are both valid during a rotation."""
@@ -69,9 +76,16 @@ class SecretReader:
 
     def _text(self) -> str:
         try:
-            return self.file.read_text(encoding="utf-8") if self.file else os.environ[self.variable or ""]
-        except (OSError, UnicodeDecodeError, KeyError):
-            raise CredentialsRefused(f"the secret in {self} cannot be read") from None
+            if self.file is None:
+                return os.environ[self.variable or ""]
+            raw = self.file.read_bytes()
+            # Windows tools write a byte-order mark, or UTF-16.
+            is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+            return raw.decode("utf-16" if is_utf16 else "utf-8-sig")
+        except UnicodeDecodeError:
+            raise UnusableSecret(self, "cannot be read as UTF-8 or UTF-16") from None
+        except (OSError, KeyError):
+            raise UnusableSecret(self, "cannot be read") from None
 
 
 def install_askpass(path: Path) -> None:

@@ -1,14 +1,16 @@
 """The probe: a built-in check that sends the same few requests to stable and candidate before any traffic.
 
 It is an external check that the service reports itself, so the planner sees only its verdict. Start with
-`judge`, which tests that the candidate serves requests and then compares its answers with stable's.
+`judge` and `examination`, which test that the candidate serves requests and then compare its answers.
 
 - Running: `prober` runs probes beside the passes, `pod_calls` runs one, and `client` sends its requests.
   These three do the I/O. `targets` chooses the two pods, `tls` verifies them, and `conversation` puts one
-  request to both.
+  request to both, in their `dialect`. `rate_limit` decides how long to wait, and `stages` names the progress.
 - One response: `replies`, `grading` and `vectors` interpret it, and `markup` finds unparsed tokens in it.
 - Answers: `reading` compares those to the built-in `questions`, and `form_comparison` their `form`.
-  `changed_answers` notices fluent but different ones by their `distance`.
+  `vector_comparison` does so for the `vector_texts`, and `client_defaults` for a request without options.
+- Requests as applications send them: `scored_answers` collects the answers to the `scored_prompts`.
+  `changed_answers` judges them by their `distance`, and by any `ignored_input`.
 - Further tests: `client_ports` tries the ports that clients call, `context_length` looks for cut prompts, and
   `extra_models` tests the models that stable has not loaded. `load_requests` is the load test.
 - Limits: `circumstances` and `load_conditions` decide how far a run may go. `engines` and `logprobs_risk`

@@ -1,159 +1,199 @@
-"""Notice fluent but different answers by their `distance`. This never fails a candidate. No I/O.
+"""Compare a model's answers to the `scored_prompts` with stable's. No I/O.
 
-Log-probabilities have crashed some engines, so a running stable gets only requests that the candidate has
-answered.
+Fluent but different answers never fail a candidate; a person decides. It fails only if it ignores or refuses
+a part of a request that stable takes, and that is tested even without `compareAnswers`.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, ProbeRequest
-from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.probe.conversation import Call, Judgement, Stopped, _Conversation, is_sound
-from gitops_rollout.probe.distance import (
-    PROMPTS,
-    Comparison,
-    Prompt,
-    ScoredAnswer,
-    build_body,
-    choose_limit,
-    compare,
-)
-from gitops_rollout.probe.replies import Pair, describe_fault, excerpt, quote
-from gitops_rollout.rollout.state.facts import Distance, Finding, Sample
+from gitops_rollout.api.policy.probe import AnswerChange, Api
+from gitops_rollout.probe.conversation import Conversation, Judgement, Stopped, is_sound
+from gitops_rollout.probe.distance import Comparison, Group, compare, find_worst_group
+from gitops_rollout.probe.ignored_input import DECLARATIONS, IgnoredInput, list_ignored_input, list_suspicions
+from gitops_rollout.probe.remedies import advise_declaration, advise_setting
+from gitops_rollout.probe.replies import excerpt, quote
+from gitops_rollout.probe.scored_answers import SCORED_REQUESTS as SCORED_REQUESTS  # noqa: PLC0414
+from gitops_rollout.probe.scored_answers import AnswerCollector
+from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt, Shape
+from gitops_rollout.rollout.state.facts import Answer, Distance, Finding, Sample
 
-_ASKS_FOR_MERGE = True
-"""If False, the distance is only evidence in the probe's result."""
-_FIRST, _REPEATED = SCORED_REQUESTS = ("log-probabilities", "log-probabilities again")
 _MAX_MODELS = 4
 _MAX_RECORDED_MODELS = 2
 """Each adds up to 20 kB to the rollout file."""
 _MAX_SAMPLES = 3
-_MAX_FAULTS = 2
+_USELESS_LIMIT = {False: 0.2, True: 0.8}
+"""For probabilities and for texts, the limit under which even another model would pass."""
 
 
 @dataclass(slots=True)
 class AnswerComparer:
-    conversation: _Conversation
+    conversation: Conversation
     with_long_prompts: bool
-    _changes: list[str] = field(default_factory=list)
-    _notes: list[str] = field(default_factory=list)
-    _samples: list[Sample] = field(default_factory=list)
-    _distances: list[Distance] = field(default_factory=list)
-    _needs_merge: bool = False
+    _collectors: dict[str, AnswerCollector] = field(default_factory=dict, init=False)
+    _obstacles: dict[str, str] = field(default_factory=dict, init=False)
+
+    def compare_short(self, model: str, served: Judgement) -> Finding | None:
+        """Send the short prompts. Return a finding only if the probe cannot pass."""
+        probe = self.conversation.probe
+        if obstacle := self._find_obstacle(served):
+            self._obstacles[model] = obstacle
+            return None
+        risk = self.conversation.circumstances.logprobs_risk if probe.compare_answers else "not needed"
+        collector = self._collectors[model] = AnswerCollector(self.conversation, model, served.api, risk)
+        self._collect(collector, is_long=False)
+        subject = f"{served.api} of {excerpt(model)}"
+        if collector.has_crashed:
+            server = "the server" if collector.is_for_record else "the candidate"
+            reason = f"{subject}: {server} stopped serving after a request for log-probabilities"
+            remedy = advise_setting(probe, "compareAnswers: false")
+            remedy = remedy if probe.is_standalone else "the next run will not ask for them"
+            return Finding(Answer.UNKNOWN, f"{reason}; {remedy}", fails_on_logprobs=True)
+        refused = (
+            IgnoredInput(prompt, f"{fault}, {prompt.shape}") for prompt, fault in collector.refused.items()
+        )
+        ignored = [*refused, *list_ignored_input(collector.stable, collector.candidate)]
+        if not ignored:
+            return None
+        changes = [DECLARATIONS.get(found.prompt.shape) for found in ignored]
+        remedy = "check its chat template" if None in changes else advise_declaration(probe, changes)
+        reason = "; ".join(f"the candidate {found.description}" for found in ignored)
+        samples = tuple(_show_answers(collector, found.prompt) for found in ignored)
+        return Finding(Answer.NO, f"{subject}, unlike stable: {reason}; {remedy}", answers=samples)
 
     def add_to(self, passed: Finding, answered: Mapping[str, Judgement]) -> Finding:
-        """Compare the models that generate, and add the outcome to the result of a probe that has passed."""
-        stable = self.conversation.listed[0]
-        limit = _MAX_RECORDED_MODELS if stable.is_recorded or stable.is_for_record else _MAX_MODELS
-        skipped: dict[str, list[str]] = {}
-        for index, model in enumerate(model for model in answered if answered[model].api.generates):
+        """Send the remaining prompts, and add the outcome to the result of a probe that has passed."""
+        for model, served in answered.items():
             try:
-                obstacle = self._compare(model, answered[model]) if index < limit else "too many models"
+                is_new = served.api.generates and model not in (*self._collectors, *self._obstacles)
+                if is_new and (found := self.compare_short(model, served)):
+                    return found
+                if self.with_long_prompts and model in self._collectors:
+                    self._collect(self._collectors[model], is_long=True)
             except Stopped:
-                obstacle = "no time was left"
-            if obstacle:
-                skipped.setdefault(obstacle, []).append(excerpt(model))
-        for obstacle, models in skipped.items():
-            self._notes.append(f"log-probabilities not compared for {first_few(models)}: {obstacle}")
-        samples = sorted(self._samples, key=lambda sample: (sample.distance, str(sample)), reverse=True)
-        return replace(
-            passed,
-            description="; ".join((*self._changes, passed.description, *self._notes)),
-            samples=tuple(map(str, samples[:_MAX_SAMPLES])) or passed.samples,
-            answers=tuple(samples) or passed.answers,
-            distances=tuple(self._distances),
-            answers_changed=self._needs_merge and _ASKS_FOR_MERGE,
-        )
+                self._obstacles[model] = "no time was left"
+        return self.report(passed, answered)
 
-    def _compare(self, model: str, served: Judgement) -> str:
-        """Return the reason if the model cannot be compared."""
+    def report(self, finding: Finding, answered: Mapping[str, Judgement]) -> Finding:
+        """Add the outcome of the prompts that have been answered so far."""
+        if not self.conversation.probe.compare_answers:
+            gaps = dict.fromkeys(filter(None, map(_describe_record, self._collectors.values())))
+            return replace(finding, description="; ".join((finding.description, *gaps)))
+        for model, served in answered.items():
+            if model in self._collectors:
+                finding = self._report_model(finding, self._collectors[model], served)
+            elif model in self._obstacles:
+                finding = finding.with_uncompared(model, self._obstacles[model])
+        if finding.answers_changed or any(sample.distance is not None for sample in finding.answers):
+            return replace(finding, samples=tuple(map(str, finding.answers[:_MAX_SAMPLES])))
+        return finding
+
+    def _find_obstacle(self, served: Judgement) -> str:
         stable = served.pair.stable
-        if risk := self.conversation.circumstances.logprobs_risk:
-            return risk
         if stable.withheld or (stable.is_stand_in and not stable.is_for_record):
             return "stable does not serve it now"
-        new = self._ask_candidate(model, served.api)
-        if isinstance(new, str):
-            return new
-        old = (
-            new if stable.is_for_record else self._ask_stable(ProbeRequest(_FIRST, served.api), model, [*new])
-        )
-        comparison = compare(old, new)
+        probe = self.conversation.probe
+        listing = self.conversation.listed[0]
+        most = _MAX_RECORDED_MODELS if listing.is_recorded or listing.is_for_record else _MAX_MODELS
+        has_room = len(self._collectors) < most or (probe.is_standalone and probe.compare_answers)
+        return "" if has_room else "too many models"
+
+    def _collect(self, collector: AnswerCollector, *, is_long: bool) -> None:
+        collector.collect(prompt for prompt in self._list_prompts(collector.api) if prompt.is_long == is_long)
+        if self.conversation.probe.compare_answers and (comparison := _compare(collector)):
+            worst = find_worst_group(comparison)
+            if worst.distance > worst.limit or collector.is_for_record:
+                collector.repeat()
+
+    def _list_prompts(self, api: Api) -> Iterator[Prompt]:
+        probe = self.conversation.probe
+        for prompt in PROMPTS:
+            is_test = prompt.shape is Shape.STOP or (prompt.shape and api is Api.CHAT)
+            if (probe.compare_answers or is_test) and not probe.allows(DECLARATIONS.get(prompt.shape)):
+                yield prompt
+
+    def _report_model(self, finding: Finding, collector: AnswerCollector, served: Judgement) -> Finding:
+        model = collector.model
+        comparison = _compare(collector)
         if comparison is None:
-            return "too few answers of both revisions have them"
-        limit = choose_limit()
-        if comparison.distance > limit or stable.is_for_record:
-            again = self._ask_stable(ProbeRequest(_REPEATED, served.api), model, [*old])
-            limit = choose_limit(compare(old, again))
-        if not stable.is_for_record:
-            self._report(model, served, comparison, limit)
-        return ""
-
-    def _ask_candidate(self, model: str, api: Api) -> dict[Prompt, ScoredAnswer] | str:
-        """Return its answers, or else the reason why there are none."""
-        answers: dict[Prompt, ScoredAnswer] = {}
-        for number, prompt in enumerate(PROMPTS):
-            if prompt.is_long and not self.with_long_prompts:
-                continue
-            body = build_body(api, prompt)
-            pair = self.conversation.send_once(
-                ProbeRequest(_FIRST, api), model, body, number, spares_stable=True
-            )
-            if fault := describe_fault(pair.candidate, Expectation()):
-                return (
-                    answers if prompt.is_long and pair.candidate.status == 400 else f"the candidate {fault}"
-                )
-            if scored := pair.candidate.scored:
-                answers[prompt] = scored
-            elif not answers and number >= _MAX_FAULTS:
-                return (
-                    "stable's record has none" if pair.candidate.is_recorded else "the candidate returns none"
-                )
-        return answers
-
-    def _ask_stable(
-        self, request: ProbeRequest, model: str, prompts: Sequence[Prompt]
-    ) -> dict[Prompt, ScoredAnswer]:
-        def send(stable_call: Call, same_call: Call) -> Pair:
-            is_for_record = self.conversation.listed[0].is_for_record  # stable is then the only pod
-            return self.conversation.send(stable_call, same_call if is_for_record else Call(Api.MODELS))
-
-        ask = replace(self.conversation, send=send).send_once
-        answers = {}
-        faults = 0
-        for prompt in prompts:
-            reply = ask(request, model, build_body(request.api, prompt), PROMPTS.index(prompt)).stable
-            if scored := reply.scored:
-                answers[prompt] = scored
-            faults += bool(describe_fault(reply, Expectation()))
-            if faults >= _MAX_FAULTS:
-                break
-        return answers
-
-    def _report(self, model: str, served: Judgement, comparison: Comparison, limit: float) -> None:
-        self._distances.append(Distance(excerpt(model), comparison.short, comparison.long, limit))
+            return finding.with_uncompared(model, self._obstacles.get(model) or _describe_lack(collector))
+        if collector.is_for_record:
+            return finding
+        noise = compare(collector.stable, collector.repeated, by_text=comparison.by_text)
+        worst = find_worst_group(comparison, noise)
+        suspicions = [*list_suspicions(collector.stable, collector.candidate)]
+        is_changed = worst.distance > worst.limit or bool(suspicions)
+        if not is_changed and worst.limit > _USELESS_LIMIT[comparison.by_text]:
+            return finding.with_uncompared(model, "stable's own answers vary too much at temperature 0")
+        limit = find_worst_group(replace(comparison, groups=comparison.groups[:1]), noise).limit
+        distance = Distance(excerpt(model), comparison.short, comparison.long, limit, comparison.by_text)
+        finding = replace(finding, distances=(*finding.distances, distance))
         subject = f"the answers of {excerpt(model)}"
-        figures = f"distance {comparison.distance:.3f}, limit {limit:.3f}"
-        figures += ", short prompts only" if comparison.long is None else ""
-        if comparison.distance <= limit:
-            self._notes.append(f"{subject} are like stable's ({figures})")
-            return
+        figures = "; ".join(
+            (*(f"the candidate {sign}" for sign in suspicions), _describe_figures(collector, worst))
+        )
+        if not is_changed:
+            return replace(
+                finding, description=f"{finding.description}; {subject} are like stable's ({figures})"
+            )
+        is_expected = self._is_expected(served)
+        where = f" {worst.label}" if worst.label else ""
+        change = f"{subject} differ from stable's{where}{', as expected' if is_expected else ''} ({figures})"
+        samples = [sample for sample in finding.answers if sample.distance is not None]
+        samples += (
+            _show_answers(collector, found.prompt, found.distance) for found in comparison.differences
+        )
+        return replace(
+            finding,
+            description=f"{change}; {finding.description}",
+            answers=tuple(sorted(samples, key=lambda sample: (sample.distance, str(sample)), reverse=True)),
+            answers_changed=finding.answers_changed or not is_expected,
+        )
+
+    def _is_expected(self, served: Judgement) -> bool:
         stable, candidate = served.pair
         is_repair = stable.tokens > 0 and not is_sound(stable) and is_sound(candidate)
-        is_expected = (
-            self.conversation.is_other_model(model)
-            or any(
-                map(self.conversation.probe.allows, (AnswerChange.NEW_REASONING, AnswerChange.NO_REASONING))
-            )
-            or is_repair
-        )
-        self._needs_merge |= not is_expected
-        self._changes.append(
-            f"{subject} differ from stable's{', as expected' if is_expected else ''} ({figures})"
-        )
-        for distance, prompt, old, new in comparison.differences:
-            question = (
-                "after a long text: " if prompt.is_long else ""
-            ) + f'"{quote(prompt.question(served.api))}"'
-            self._samples.append(Sample(question, f'"{old}"', f'"{new}"', distance))
+        reasoning = (AnswerChange.NEW_REASONING, AnswerChange.NO_REASONING)
+        is_declared = any(map(self.conversation.probe.allows, reasoning))
+        return is_repair or is_declared or self.conversation.has_other_weights
+
+
+def _compare(collector: AnswerCollector) -> Comparison | None:
+    """Compare the probabilities, or else the texts."""
+    found = compare(collector.stable, collector.candidate)
+    if found is None or found.short is None:
+        found = compare(collector.stable, collector.candidate, by_text=True)
+    return found if found and found.short is not None else None
+
+
+def _describe_lack(collector: AnswerCollector) -> str:
+    if collector.fault:
+        return f"the candidate {collector.fault}"
+    if collector.unrecorded:
+        return "stable's record has too few answers"
+    return "too few answers of both revisions have any text"
+
+
+def _describe_figures(collector: AnswerCollector, worst: Group) -> str:
+    comparison = _compare(collector)
+    figures = f"distance {worst.distance:.3f}, limit {worst.limit:.3f}"
+    if comparison is not None and comparison.long is None:
+        figures += ", short prompts only"
+    if comparison is not None and comparison.by_text:
+        figures += f"; by text, without log-probabilities: {collector.why_no_logprobs or 'stable has none'}"
+    return "; ".join(filter(None, (figures, _describe_record(collector))))
+
+
+def _describe_record(collector: AnswerCollector) -> str:
+    """Name the shapes that an earlier release has not recorded."""
+    shapes = dict.fromkeys(prompt.shape for prompt in collector.unrecorded if prompt.shape)
+    return f"stable's record has no answer {', '.join(shapes)}" if shapes else ""
+
+
+def _show_answers(collector: AnswerCollector, prompt: Prompt, distance: float | None = None) -> Sample:
+    shape = prompt.shape if collector.api is Api.CHAT else ""
+    label = "after a long text" if prompt.is_long else shape
+    question = f'"{quote(prompt.question(collector.api))}"'
+    old, new = (answers.get(prompt) for answers in (collector.stable, collector.candidate))
+    shown = [f'"{old.sample}"' if old else "", f'"{new.sample}"' if new else "no answer"]
+    return Sample(f"{label}: {question}" if label else question, shown[0], shown[1], distance)

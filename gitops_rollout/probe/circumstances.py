@@ -25,3 +25,5 @@ class Circumstances:
     """Whether no pod may be made to load a model."""
     max_padding: int = 0
     """The longest prompt, if stable's recording has no longer one."""
+    is_repeated: bool = False
+    """Whether an earlier run has passed, whose comparison with stable still holds."""

@@ -1,6 +1,6 @@
 """Send one request to both revisions, and judge the candidate by their replies. No I/O.
 
-`_Conversation` builds the requests, and `judge_request` is the rule for each. A request is repeated in
+`Conversation` builds the requests, and `judge_request` is the rule for each. A request is repeated in
 pairs, one to each revision at the same time, until its outcome is clear. The first pair is a warm-up that
 does not count, because an engine may compile kernels for its first request of a kind.
 
@@ -23,13 +23,15 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import partial
 from itertools import count, cycle, islice
+from math import ceil
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest, _spellings
+from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Probe, ProbeRequest, _spellings
 from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.circumstances import Circumstances
+from gitops_rollout.probe.dialect import translate
 from gitops_rollout.probe.form_comparison import describe_leak
 from gitops_rollout.probe.grading import SOUND, find_garbage
 from gitops_rollout.probe.remedies import advise_setting, choose_remedies
@@ -49,7 +51,7 @@ _FIRST_TOKEN_DELAY = 0.5
 _ANSWER_DELAY = 0.25
 """The same for a whole answer. On a fast engine, the built-in request takes less than this."""
 _DEFAULT_MAX_TOKENS = 256
-_FILLER = "the old man and his dog walk to a small town by the sea in the rain"
+FILLER = "the old man and his dog walk to a small town by the sea in the rain"
 _QUESTION = "Count from one to twenty."
 _SHORT: Object = {"max_tokens": 16, "stream": True}
 _BUILT_IN: Sequence[tuple[Api, Object]] = (
@@ -83,7 +85,9 @@ class Call:
     is_for_suspect: bool = False
     """Whether the candidate is behind, so that the probe has no verdict if it stops now."""
     extra_seconds: float = 0
-    """The time spent on models with a budget of their own, which does not count against the probe's."""
+    """The time spent on tests with a budget of their own, which does not count against the probe's."""
+    max_events: int = 0
+    """If set, its stream may be compressed, and the client hangs up after this many events."""
 
 
 class Stopped(Exception):
@@ -136,6 +140,9 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
             bare = replace(request, expect=Expectation(expect.status))
             never_served = all(describe_problem(bare, pair.candidate) for pair in pairs)
             reason = f"{request.name}: the candidate {reasons[-1]}"
+            if reasons is delays:
+                remedy = advise_setting(probe, f"maxRatio: {_choose_ratio(probe, pairs)}")
+                reason += f"; if that is intended, {remedy}"
             return Judgement(Outcome.FAILED, last, reason, never_served)
     if not outliers or is_slow or (faults and len(pairs) < _PAIRS):
         return None
@@ -149,6 +156,13 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
         return None
     shown = next((pair for pair in reversed(pairs) if problem(pair.stable)), last)
     return _both_fail(probe, request, shown)
+
+
+def _choose_ratio(probe: Probe, pairs: Sequence[Pair]) -> int:
+    """Return a `maxRatio` that would allow the candidate's times."""
+    times = [(old.seconds, new.seconds) for old, new in pairs]
+    times += [(old.first_token, new.first_token) for old, new in pairs]
+    return ceil(_STEADY * max([probe.max_ratio, *(new / old for old, new in times if old)]))
 
 
 def describe_problem(request: ProbeRequest, reply: Reply) -> str:
@@ -166,7 +180,7 @@ def _both_fail(probe: Probe, request: ProbeRequest, shown: Pair) -> Judgement:
 
 
 @dataclass(frozen=True, slots=True)
-class _Conversation:
+class Conversation:
     probe: Probe
     send: Send
     nonce: str
@@ -175,6 +189,8 @@ class _Conversation:
     """The latest lists of models, stable's first."""
     numbers: Iterator[int] = field(default_factory=count)
     circumstances: Circumstances = field(default_factory=Circumstances)
+    refused_fields: dict[str, set[str]] = field(default_factory=dict)
+    """For each of stable's models, the fields that its API does not support."""
 
     def ask(self, request: ProbeRequest, model: str = "", *, reads: bool = False) -> Judgement:
         """Repeat a request until it can be judged. `model` is stable's name for the model.
@@ -260,7 +276,7 @@ class _Conversation:
         spares_stable: bool = False,
     ) -> Pair:
         call = Call(request.api, request=request, question=question, is_read=True, is_skipped=spares_stable)
-        bodies = self._address(body, model, is_long=bool(request.padding))
+        bodies = self._address(body, model, is_long=bool(request.padding) and request.api.generates)
         return self.send(*(replace(call, body=addressed) for addressed in bodies))
 
     def list_again(self) -> Pair:
@@ -269,9 +285,16 @@ class _Conversation:
     def new_name(self, model: str) -> str:
         return [*self._names(model)][-1]
 
-    def is_other_model(self, model: str) -> bool:
-        """Return whether a person has approved other weights for a model, or declared its successor."""
-        return self.circumstances.has_approved_model or self.new_name(model) != model
+    @property
+    def has_other_weights(self) -> bool:
+        """Whether a person has approved or declared them. A new name alone says nothing about them."""
+        circumstances = self.circumstances
+        # Before 0.6.0, a rename declared them. A rollout that passed under that rule keeps its verdict.
+        has_passed = circumstances.is_repeated and bool(self.probe.renamed_models)
+        return circumstances.has_approved_model or has_passed or self.probe.allows(AnswerChange.OTHER_WEIGHTS)
+
+    def translate(self, body: Object, model: str) -> Object:
+        return translate(body, self.refused_fields.get(model, ()))
 
     def required_models(self, listing: Reply) -> list[str]:
         return [model for model in listing.models if not is_ignored(self.probe, model)]
@@ -286,10 +309,16 @@ class _Conversation:
             pair = self.send(*calls)
             if request.api is Api.MODELS:
                 self.listed[:] = pair
-            yield pair
+            # A record has the fields that stable refused, so a candidate that stands in for it has no say.
+            may_refuse = not pair.stable.is_stand_in or not self.listed[0].is_recorded
+            if may_refuse and (refused := pair.stable.refused_field) in (calls[0].body or ()):
+                self.refused_fields.setdefault(model, set()).add(refused)
+            else:
+                yield pair
 
     def _address(self, body: Object, model: str, *, is_long: bool) -> Iterator[Object]:
         """Yield the body for each revision. With a shared cache, their long prompts begin differently."""
+        body = self.translate(body, model)
         for number, name in enumerate(self._names(model), 1):
             is_marked = is_long and self.circumstances.shares_cache
             yield {**(prefix_prompt(body, f"{number}. ") if is_marked else body), "model": name}
@@ -311,7 +340,7 @@ def _build_body(request: ProbeRequest, nonce: str) -> Object:
     if request.api.generates:
         limit: Object = {} if "max_completion_tokens" in body else {"max_tokens": _DEFAULT_MAX_TOKENS}
         body = {"temperature": 0, **limit, **body}
-    filler = "".join(f"{word} " for word in islice(cycle(_FILLER.split()), request.padding))
+    filler = "".join(f"{word} " for word in islice(cycle(FILLER.split()), request.padding))
     return prefix_prompt(body, f"[{nonce}] {filler}\n")
 
 

@@ -1,7 +1,9 @@
-"""Measure how far two revisions' token probabilities are apart on fixed prompts. It shows change, not harm.
+"""Measure how far two revisions' answers to the `scored_prompts` are apart. It shows change, not harm.
 
-The distance is the probability that moved between tokens, from 0 to 1. It is averaged along the common start
-of two answers, and then over the prompts. After any edit, run `tests.bench.changed_answers` again.
+A prompt's distance is from 0 to 1. With log-probabilities, it is the probability that moved between tokens,
+averaged along the common start of both answers. Without them, it is the share of the text after that start.
+The prompts are averaged in groups, each with its limit. After any edit, run `tests.bench.changed_answers` and
+`tests.bench.probe_cases` again.
 """
 
 import math
@@ -9,71 +11,30 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from statistics import fmean
 from typing import NamedTuple
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, at, mapping, sequence
 from gitops_rollout.api.policy.probe import Api
+from gitops_rollout.probe.scored_prompts import MAX_TOKENS, PROMPTS, TOP, Prompt, Shape, build_body
 from gitops_rollout.rollout.state.stable_answers import fingerprint
 
 LIMIT = 0.05
+_TEXT_LIMIT = 0.35
 _NOISE_FACTOR = 2
-_MAX_TOKENS = 8
-_TOP = 5
+_SAMPLER_DISTANCE = 0.2
+"""The least distance of an answer that changes although its probabilities do not."""
 _SCALE = 1000
 """Probabilities are whole thousandths, so a stored answer compares exactly like a fresh one."""
+_TIE = 20
+_MANY = 8
+"""The number of prompts whose mean evens out rounding."""
 _MASKED = -9999
 """Engines send this log-probability in the place of minus infinity."""
 _CONTROL_TOKEN = re.compile(r"<[^<>\s]+>")
 _STORED = re.compile(r"(\w+)((?: \w+(?:,\w+:[0-9]{1,4})+)+);(.*)", re.DOTALL)
-
-_PEOPLE = ("the cook", "a sailor", "the mayor", "a student", "the baker", "a nurse", "the tailor")
-_DEEDS = ("repaired", "borrowed", "measured", "delivered", "inspected")
-_THINGS = ("a ladder", "the fence", "a basket", "the clock", "a wagon", "the roof", "a barrel", "the gate")
-_DIARY = (
-    "Captain Mirela Voss came from Lisbon with a parrot named Biscuit. She hid a silver key under the piano, "
-    "because she feared her cousin. She planned to open a school for divers.\n\n"
-    + " ".join(f"On day {n}, {_PEOPLE[n % 7]} {_DEEDS[n % 5]} {_THINGS[n % 8]}." for n in range(1, 71))
-    + "\n\n"
-)
-"""About 900 tokens, with the facts first. The long prompts share it, so an engine can cache it."""
-
-
-class Prompt(NamedTuple):
-    """A request for a chat model, and the start of a text for a base model."""
-
-    chat: str
-    completion: str
-    is_long: bool = False
-
-    def question(self, api: Api) -> str:
-        """Return the prompt without the long text before it."""
-        return self.chat if api is Api.CHAT else self.completion
-
-
-PROMPTS = (
-    Prompt("Suggest a name for a bakery.", "A good name for a bakery is"),
-    Prompt("Why do leaves fall in autumn?", "Leaves fall in autumn because"),
-    Prompt("Write the first line of a ghost story.", "The ghost story began:"),
-    Prompt("Who are you?", "Let me introduce myself."),
-    Prompt("Translate into French: The train is late.", "English: The train is late.\nFrench:"),
-    Prompt("What is 17 times 23?", "To multiply 17 by 23,"),
-    Prompt("Reverse a string in Python.", "def reverse(text):"),
-    Prompt("Give me one tip for better sleep.", "One tip for better sleep is"),
-    Prompt("Describe the sea in five words.", "That morning, the sea was"),
-    Prompt("Tea or coffee? Choose one.", "Between tea and coffee, I"),
-    Prompt("Invent a customer record in JSON.", '{"customer": {'),
-    Prompt("Write a short poem about snow.", "A poem about snow:"),
-    Prompt("My laptop does not start. Help!", "If a laptop does not start,"),
-    Prompt("¿Qué puedo cocinar hoy?", "Hoy voy a cocinar"),
-    Prompt("Say this politely: Go away.", 'A polite way to say "go away" is'),
-    Prompt("Name three unusual animals.", "Three unusual animals are"),
-    Prompt("What did the captain hide, and where?", "The captain had hidden", is_long=True),
-    Prompt("Who is Biscuit?", "Biscuit was", is_long=True),
-    Prompt("Name the captain and her home town.", "The captain's name was", is_long=True),
-    Prompt("Guess what the captain does next.", "At last, the captain opened", is_long=True),
-)
-"""Most have many good answers, because a token that is certain hides a change."""
+_STORED_TEXT = re.compile(r"(\w+)#([0-9]{1,6});(.*)", re.DOTALL)
 
 
 class _Position(NamedTuple):
@@ -87,8 +48,12 @@ class _Position(NamedTuple):
 class ScoredAnswer:
     sample: str
     positions: tuple[_Position, ...]
+    """Empty without log-probabilities."""
+    prompt_tokens: int = 0
 
 
+REFUSED = ScoredAnswer("", ())
+"""Stands in a record for a request that stable did not serve."""
 ScoredAnswers = Mapping[Prompt, ScoredAnswer | None]
 
 
@@ -101,6 +66,15 @@ class Difference(NamedTuple):
     candidate: str
 
 
+class Group(NamedTuple):
+    """The mean distance of some prompts."""
+
+    distance: float
+    limit: float
+    label: str = ""
+    """Completes "the answers differ …"."""
+
+
 @dataclass(frozen=True, slots=True)
 class Comparison:
     short: float | None
@@ -108,21 +82,14 @@ class Comparison:
     """Like `short`, None if under half of these prompts could be compared."""
     differences: tuple[Difference, ...]
     """One for each compared prompt, the largest first."""
+    by_text: bool = False
+    groups: tuple[Group, ...] = ()
+    """A change that shows only in a few prompts would vanish in the mean of all."""
 
     @property
     def distance(self) -> float:
         """Return the larger mean, because some changes show only after a long prompt."""
         return max(self.short or 0, self.long or 0)
-
-
-def build_body(api: Api, prompt: Prompt) -> Object:
-    """Return a request without its model. Never add `echo` or `prompt_logprobs`: they crash some engines."""
-    content = (_DIARY if prompt.is_long else "") + prompt.question(api)
-    body: Object = {"temperature": 0, "max_tokens": _MAX_TOKENS}
-    if api is Api.CHAT:
-        message: Object = {"role": "user", "content": content}
-        return {**body, "messages": [message], "logprobs": True, "top_logprobs": _TOP}
-    return {**body, "prompt": content, "logprobs": _TOP}
 
 
 def read_answer(events: Iterable[Json], sample: str) -> ScoredAnswer | None:
@@ -133,35 +100,82 @@ def read_answer(events: Iterable[Json], sample: str) -> ScoredAnswer | None:
     positions: list[_Position] = []
     for token, top in _list_tokens(events):
         position = _read_position(token, top)
-        if position is None or len(positions) == _MAX_TOKENS:
+        if position is None or len(positions) == MAX_TOKENS:
             break
         positions.append(position)
     return ScoredAnswer(sample, tuple(positions)) if positions else None
 
 
-def compare(stable: ScoredAnswers, candidate: ScoredAnswers) -> Comparison | None:
+def compare(stable: ScoredAnswers, candidate: ScoredAnswers, *, by_text: bool = False) -> Comparison | None:
     """Return None if too few prompts have evidence from both revisions."""
     differences = []
+    recounted = []
     for prompt in PROMPTS:
-        if (old := stable.get(prompt)) and (new := candidate.get(prompt)):
-            differences.append(Difference(_measure(old, new), prompt, old.sample, new.sample))
+        old = stable.get(prompt)
+        new = candidate.get(prompt)
+        if not old or not new or not (old.sample if by_text else old.positions and new.positions):
+            continue
+        distance = _measure_text(old, new) if by_text else _measure(old, new)
+        differences.append(Difference(distance, prompt, old.sample, new.sample))
+        if 0 != old.prompt_tokens != new.prompt_tokens != 0:
+            recounted.append(distance)
     short = _average(differences, is_long=False)
     long = _average(differences, is_long=True)
     if short is None and long is None:
         return None
-    return Comparison(short, long, tuple(sorted(differences, reverse=True)))
+    groups = (_group_texts if by_text else _group_probabilities)(short, long, differences, recounted)
+    return Comparison(short, long, tuple(sorted(differences, reverse=True)), by_text, tuple(groups))
+
+
+def _group_probabilities(
+    short: float | None, long: float | None, differences: Sequence[Difference], recounted: Sequence[float]
+) -> Iterator[Group]:
+    yield Group(max(short or 0, long or 0), LIMIT)
+    for shape in Shape:
+        if shape and (distances := [found.distance for found in differences if found.prompt.shape is shape]):
+            yield Group(fmean(distances), (3 if len(distances) > 1 else 6) * LIMIT, shape)
+    if recounted:  # the model gets other input, so rounding is not the only explanation
+        limit = LIMIT / 2 if len(recounted) >= _MANY else 2 * LIMIT
+        yield Group(fmean(recounted), limit, "where prompt_tokens have changed")
+
+
+def _group_texts(
+    short: float | None, long: float | None, _: Sequence[Difference], recounted: Sequence[float]
+) -> Iterator[Group]:
+    yield Group(short or 0, _TEXT_LIMIT)
+    yield Group(long or 0, 2 * _TEXT_LIMIT, "after a long text")
+    if len(recounted) > 1:
+        limit = _TEXT_LIMIT if len(recounted) >= _MANY else 2 * _TEXT_LIMIT
+        yield Group(fmean(recounted), limit, "where prompt_tokens have changed")
 
 
 def choose_limit(noise: Comparison | None = None) -> float:
     """Return the distance above which answers have changed. `noise` compares stable with itself."""
-    return max(LIMIT, _NOISE_FACTOR * noise.distance) if noise else LIMIT
+    if noise is None:
+        return LIMIT
+    if noise.by_text:
+        return max(_TEXT_LIMIT, _NOISE_FACTOR * (noise.short or 0))
+    return max(LIMIT, _NOISE_FACTOR * noise.distance)
+
+
+def find_worst_group(comparison: Comparison, noise: Comparison | None = None) -> Group:
+    """Return the first group above its limit, or else that of all prompts. Noise raises all limits alike."""
+    overall = comparison.groups[0]
+    factor = choose_limit(noise) / overall.limit if noise else 1
+    groups = [group._replace(limit=group.limit * factor) for group in comparison.groups]
+    if noise is not None:
+        floors = {group.label: _NOISE_FACTOR * group.distance for group in noise.groups}
+        groups = [
+            group._replace(limit=max(group.limit, floors.get(group.label, floors[""]))) for group in groups
+        ]
+    return next((group for group in groups if group.distance > group.limit), groups[0])
 
 
 def encode_answers(api: Api, answers: ScoredAnswers) -> tuple[str, ...]:
-    """Return a string for each answer with evidence: `request token,token:thousandths,... ...;sample`."""
+    """Return a string for each answer with scores: `request token,token:thousandths,... ...;sample`."""
     lines = []
     for prompt, answer in answers.items():
-        if answer:
+        if answer and answer.positions:
             words = [fingerprint(build_body(api, prompt))]
             for token, top in answer.positions:
                 words.append(token + "".join(f",{name}:{share}" for name, share in top))
@@ -169,17 +183,31 @@ def encode_answers(api: Api, answers: ScoredAnswers) -> tuple[str, ...]:
     return tuple(lines)
 
 
-def decode_answers(api: Api, lines: Iterable[str]) -> dict[Prompt, ScoredAnswer]:
+def encode_texts(api: Api, answers: Mapping[Prompt, ScoredAnswer]) -> tuple[str, ...]:
+    """Return a string for each answer: `request#prompt_tokens;sample`."""
+    return tuple(
+        f"{fingerprint(build_body(api, prompt))}#{answer.prompt_tokens};{answer.sample}"
+        for prompt, answer in answers.items()
+    )
+
+
+def decode_answers(api: Api, lines: Iterable[str], texts: Iterable[str] = ()) -> dict[Prompt, ScoredAnswer]:
     """Skip damaged lines, and answers to requests that this release does not send."""
     prompts = {fingerprint(build_body(api, prompt)): prompt for prompt in PROMPTS}
     answers = {}
+    for line in texts:
+        if (match := _STORED_TEXT.fullmatch(line)) and match[1] in prompts:
+            answers[prompts[match[1]]] = ScoredAnswer(match[3], (), int(match[2]))
     for line in lines:
         if (match := _STORED.fullmatch(line)) and match[1] in prompts:
             positions = []
             for word in match[2].split():
                 top = tuple((name, int(share)) for name, share in re.findall(r",(\w+):(\d+)", word))
                 positions.append(_Position(word.partition(",")[0], top))
-            answers[prompts[match[1]]] = ScoredAnswer(match[3], tuple(positions))
+            prompt = prompts[match[1]]
+            answers[prompt] = ScoredAnswer(
+                match[3], tuple(positions), answers.get(prompt, REFUSED).prompt_tokens
+            )
     return answers
 
 
@@ -198,7 +226,7 @@ def _list_tokens(events: Iterable[Json]) -> Iterator[tuple[Json, Sequence[tuple[
 
 def _read_position(token: Json, top: Sequence[tuple[Json, Json]]) -> _Position | None:
     shares: Counter[str] = Counter()
-    for name, logprob in top[: _TOP + 1]:  # vLLM may add the generated token
+    for name, logprob in top[: TOP + 1]:  # vLLM may add the generated token
         if not isinstance(name, str) or not isinstance(logprob, int | float) or not logprob < 1 / _SCALE:
             return None
         if logprob > _MASKED:
@@ -206,7 +234,7 @@ def _read_position(token: Json, top: Sequence[tuple[Json, Json]]) -> _Position |
     # A lone token shows the sampler's choice, not the model's. Zeros, as under speculation, sum to over 1.
     if not isinstance(token, str) or len(shares) < 2 or not 0 < shares.total() < 1.05 * _SCALE:
         return None
-    return _Position(_identify(token), tuple(shares.most_common(_TOP)))
+    return _Position(_identify(token), tuple(shares.most_common(TOP)))
 
 
 def _identify(token: str) -> str:
@@ -219,8 +247,26 @@ def _measure(stable: ScoredAnswer, candidate: ScoredAnswer) -> float:
     for old, new in zip(stable.positions, candidate.positions, strict=False):
         moved.append(max(_lost_probability(old, new), _lost_probability(new, old)))
         if old.token != new.token:  # from here on, they continue different texts
+            is_unexplained = _has_other_sampler(old, new)
             break
-    return fmean(moved)
+    else:  # the same tokens may be decoded differently
+        is_unexplained = len(moved) == MAX_TOKENS and _measure_text(stable, candidate) > _TEXT_LIMIT
+    return max(fmean(moved), _SAMPLER_DISTANCE * is_unexplained)
+
+
+def _has_other_sampler(old: _Position, new: _Position) -> bool:
+    """Return whether two tokens differ despite one clear favourite. Some engines report before sampling."""
+    favourites = {position.top[0][0] for position in (old, new)}
+    forgone = (position.top[0][1] - dict(position.top).get(position.token, 0) for position in (old, new))
+    return len(favourites) == 1 and max(forgone) > _TIE
+
+
+def _measure_text(stable: ScoredAnswer, candidate: ScoredAnswer) -> float:
+    # The token limit may cut the last character in two.
+    texts = [answer.sample.rstrip("\ufffd") for answer in (stable, candidate)]
+    longest = max(map(len, texts))
+    common = [*takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False))]
+    return 1 - len(common) / longest if longest else 0
 
 
 def _lost_probability(before: _Position, after: _Position) -> float:

@@ -14,11 +14,11 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.conversation import (
     MAX_MODELS,
     Call,
+    Conversation,
     Judgement,
     Outcome,
     _built_in_requests,
     _conclude,
-    _Conversation,
     _rejects_api,
     _without_varying_text,
     describe_problem,
@@ -41,7 +41,7 @@ _REMOTE_TAGS = (":cloud", "-cloud")
 """Ollama passes requests for such a model on to a paid service."""
 
 
-def choose_compared(conversation: _Conversation, models: Sequence[str]) -> list[str]:
+def choose_compared(conversation: Conversation, models: Sequence[str]) -> list[str]:
     """Return the models that both revisions answer: those that clients use, or else one that may chat."""
     stable, candidate = conversation.listed
     in_use = [model for model in models if model in stable.models and model not in stable.unloaded]
@@ -56,7 +56,7 @@ def choose_compared(conversation: _Conversation, models: Sequence[str]) -> list[
 
 @dataclass(slots=True)
 class ExtraModels:
-    conversation: _Conversation
+    conversation: Conversation
     added: Sequence[str]
     """The models that only the candidate lists."""
     answered: list[str] = field(default_factory=list)
@@ -173,7 +173,7 @@ class ExtraModels:
         return pair
 
 
-def _ask_alone(alone: _Conversation, model: str) -> Judgement:
+def _ask_alone(alone: Conversation, model: str) -> Judgement:
     """Stop at the first server error, because Ollama still embeds with a model that fails to chat."""
     faults = []
     for request in _built_in_requests(model):
@@ -189,7 +189,7 @@ def _ask_alone(alone: _Conversation, model: str) -> Judgement:
     return faults[0] if faults else judgement
 
 
-def _read(conversation: _Conversation, model: str, served: Judgement) -> Finding | None:
+def _read(conversation: Conversation, model: str, served: Judgement) -> Finding | None:
     reader = Reader(conversation.probe, conversation.send_once, conversation.nonce)
     found = reader.read(model, served.api, served.pair, with_long_prompt=False)
     return found and replace(found, fails_most_requests=False)

@@ -79,7 +79,7 @@ class Case(NamedTuple):
 
     def question(self, number: int) -> Question:
         # Both kinds of request together show more questions.
-        return QUESTIONS[(number + 2 * self.is_streamed) % len(QUESTIONS)]
+        return _QUESTIONS[(number + 2 * self.is_streamed) % len(QUESTIONS)]
 
     def build_body(self, number: int, max_tokens: int) -> Object:
         messages: Json = [{"role": "user", "content": self.prompt(number)}]
@@ -104,6 +104,8 @@ CASES = (
     Case("with a JSON schema, without streaming", is_streamed=False, feature=AnswerChange.NO_JSON_SCHEMA),
     Case("with a JSON schema and streaming", is_streamed=True, feature=AnswerChange.NO_JSON_SCHEMA),
 )
+_QUESTIONS = sorted(QUESTIONS, key=lambda question: "capital" not in question.chat)
+"""Usually only the first four are asked, and even a wordy model names a capital in a few tokens."""
 _TOOL = "get_weather"
 _TOOL_PROMPTS = (
     "What is the weather in {} right now?",
@@ -113,7 +115,9 @@ _TOOL_PROMPTS = (
 _CITIES = ("Oslo", "Madrid", "Cairo", "Sydney", "Toronto", "Lima", "Vienna")
 _AMPLE_FOR_TEXT = 256
 _AMPLE_FOR_REASONING = 1024
-_NO_ROOM = re.compile(r"context (length|size|window)|max_(new_|completion_)?tokens|too (long|large)", re.I)
+EXCEEDS_CONTEXT = re.compile(
+    r"context (length|size|window)|max_(new_|completion_)?tokens|too (long|large)", re.I
+)
 
 
 def find_case(request: ProbeRequest | None) -> Case | None:
@@ -126,7 +130,7 @@ def describe_form(case: Case, number: int, reply: Reply, max_tokens: int) -> For
     if reply.withheld or reply.ending in (Ending.TIMED_OUT, Ending.UNREACHABLE):
         return frozenset({Mark.LATE})
     if reply.ending is not Ending.COMPLETE or reply.status != 200 or reply.defect:
-        if _NO_ROOM.search(reply.error):
+        if EXCEEDS_CONTEXT.search(reply.error):
             return frozenset({Mark.NO_ROOM})
         is_final = 400 <= reply.status < 500 and reply.status not in (408, 429)
         return frozenset({Mark.FAILED, Mark.REFUSED} if is_final else {Mark.FAILED})

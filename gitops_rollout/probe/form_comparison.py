@@ -16,7 +16,7 @@ from gitops_rollout.probe.grading import _ENOUGH_TOKENS
 from gitops_rollout.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.probe.questions import QUESTIONS
 from gitops_rollout.probe.reading import _MIN_TOKENS, _build_body, _choose_limit
-from gitops_rollout.probe.remedies import advise_setting
+from gitops_rollout.probe.remedies import advise_declaration, advise_setting
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
@@ -30,6 +30,8 @@ _PATIENCE = 4
 """The tries that stable gets to call the tool, or to fill the schema."""
 _TOOL_TOKENS = 16
 """A chat template that passes the tool on makes the prompt longer than this."""
+_TRIAL_TOKENS = 32
+"""A plain call fits. A model that does not see the tool would write a long answer."""
 _MIN_RECORDED = 4
 """Against fewer answers of stable, chance could explain even a trait that the candidate always has."""
 _RECORDED = 6
@@ -123,6 +125,8 @@ class _Answers:
     stable: list[Form] = field(default_factory=list)
     candidate: list[Form] = field(default_factory=list)
     samples: list[Sample] = field(default_factory=list)
+    prompt_tokens: tuple[int, int] = (0, 0)
+    """Stable's and the candidate's count for the last request that both got."""
 
     @property
     def is_comparable(self) -> bool:
@@ -203,6 +207,12 @@ class FormComparer:
     _may_raise: bool = True
     _plain_tokens: int = 0
     """The tokens of stable's prompt without a tool."""
+    changes: list[str] = field(default_factory=list, init=False)
+    """The differences from stable that a person must accept."""
+    _own_plain_tokens: int = field(default=0, init=False)
+    """The same as `_plain_tokens`, for the candidate."""
+    _is_tool_unseen: bool = field(default=False, init=False)
+    """Whether requests with a tool get only `_TRIAL_TOKENS`."""
 
     @property
     def _subject(self) -> str:
@@ -221,7 +231,8 @@ class FormComparer:
         self._model = model
         self._first_limit = self._max_tokens = _choose_limit(self.probe, Api.CHAT, served)
         self._may_raise = True
-        self._plain_tokens = 0
+        self._plain_tokens = self._own_plain_tokens = 0
+        self._is_tool_unseen = False
         refusals = len(self._refusals)
         for case in CASES:
             if not self._is_due(case, refused=self._refusals[refusals:]):
@@ -289,7 +300,10 @@ class FormComparer:
                 return
             if case.feature is None:
                 self._plain_tokens = self._plain_tokens or pair.stable.usage[0]
-            elif self._drops_tool(answers, pair.stable):
+                self._own_plain_tokens = self._own_plain_tokens or pair.candidate.usage[0]
+                reasons = not answers.stable[-1].isdisjoint((Mark.REASONS, Mark.LEAKS_REASONING))
+                self._is_tool_unseen = bool(self._plain_tokens) and not reasons
+            elif self._drops_tool(answers):
                 self._refusals.append(case)
                 return
             if pair.stable.is_for_record:
@@ -301,14 +315,19 @@ class FormComparer:
             if not behind and limit == self._max_tokens and not self._needs_more(answers):
                 break
         self.is_suspicious = False
+        self._note_gaps(answers)
+
+    def _note_gaps(self, answers: _Answers) -> None:
+        if self._has_lost_tool(answers):
+            self.changes.append(f"{self._subject}: the candidate's prompt no longer includes the tools")
         if _is_refused(answers.stable):
-            self._refusals.append(case)
+            self._refusals.append(answers.case)
         elif answers.is_unfinished and not self._is_settled(AnswerChange.NO_STOP):
             self._warn(
                 f"{self._subject}: no answer of the candidate ended in time; raise the probe's timeout"
             )
 
-    def _drops_tool(self, answers: _Answers, stable: Reply) -> bool:
+    def _drops_tool(self, answers: _Answers) -> bool:
         """Return whether stable's template leaves the tool out, so that further tries would be in vain."""
         # A gateway may estimate the count from the messages alone, so one miss is not enough.
         if (
@@ -317,7 +336,18 @@ class FormComparer:
             or len(answers.stable) < 2
         ):
             return False
-        tokens = stable.usage[0]
+        return self._lacks_tool(answers.prompt_tokens[0])
+
+    def _has_lost_tool(self, answers: _Answers) -> bool:
+        """The counts show it even for a model that does not call this tool."""
+        is_tried = answers.case.feature is AnswerChange.NO_TOOLS and not answers.case.is_streamed
+        if not is_tried or answers.is_comparable or _count(answers.candidate, Mark.STRUCTURED):
+            return False
+        old, new = answers.prompt_tokens
+        is_counted = all((old, new, self._plain_tokens, self._own_plain_tokens))
+        return is_counted and new - self._own_plain_tokens < _TOOL_TOKENS <= (old - self._plain_tokens) / 2
+
+    def _lacks_tool(self, tokens: int) -> bool:
         return bool(tokens and self._plain_tokens) and abs(tokens - self._plain_tokens) < _TOOL_TOKENS
 
     def _note_differences(self, answers: _Answers) -> bool:
@@ -349,12 +379,15 @@ class FormComparer:
     def _send(self, answers: _Answers, *, spares_stable: bool = False) -> Pair:
         case = answers.case
         number = len(answers.candidate)
-        body = case.build_body(number, self._max_tokens)
+        is_trial = case.feature is AnswerChange.NO_TOOLS and self._is_tool_unseen
+        limit = min(self._max_tokens, _TRIAL_TOKENS) if is_trial else self._max_tokens
+        body = case.build_body(number, limit)
         pair = self.ask(case.request, self._model, body, number, spares_stable=spares_stable)
-        old, new = (describe_form(case, number, reply, self._max_tokens) for reply in pair)
+        old, new = (describe_form(case, number, reply, limit) for reply in pair)
         has_stable = not pair.stable.is_stand_in or pair.stable.is_for_record
         if has_stable:
             answers.stable.append(old)
+            answers.prompt_tokens = (pair.stable.usage[0], pair.candidate.usage[0])
         is_quick = pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4
         if pair.candidate.ending is Ending.TIMED_OUT and Mark.ENDED in old and is_quick:
             new = frozenset({Mark.FAILED})
@@ -365,7 +398,10 @@ class FormComparer:
         answers.samples.append(Sample(f'"{quote(case.prompt(number))}"', shown, _show(pair.candidate)))
         called = [reply for reply in pair if not reply.is_recorded]
         self._seconds += max((_waited(reply, self.probe) for reply in called), default=0)
-        self._adjust_limit(called, old if has_stable else frozenset(), new)
+        if is_trial:
+            self._is_tool_unseen = self._lacks_tool(pair.stable.usage[0]) and Mark.STRUCTURED not in old
+        else:
+            self._adjust_limit(called, old if has_stable else frozenset(), new)
         return pair
 
     def _adjust_limit(self, replies: Sequence[Reply], old: Form, new: Form) -> None:
@@ -395,7 +431,7 @@ class FormComparer:
             return None
         changes = [difference.change for difference in self._differences]
         reason = "; ".join(difference.description for difference in self._differences)
-        remedy = "" if None in changes else f"; if that is intended, {self._advise(changes)}"
+        remedy = "" if None in changes else f"; {advise_declaration(self.probe, changes)}"
         samples = dict.fromkeys(sample for found in self._differences for sample in found.samples)
         return Finding(
             Answer.NO,
@@ -429,8 +465,7 @@ def describe_leak(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
         return ""
     if probe.allows(change):
         return ""
-    line = f"answerChanges: [{', '.join(sorted((*probe.answer_changes, change)))}]"
-    return f"has {leak} in its content, unlike stable; if that is intended, {advise_setting(probe, line)}"
+    return f"has {leak} in its content, unlike stable; {advise_declaration(probe, [change])}"
 
 
 def _is_refused(stable: Sequence[Form]) -> bool:

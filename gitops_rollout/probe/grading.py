@@ -2,6 +2,7 @@
 
 import re
 import unicodedata
+from dataclasses import replace
 from enum import StrEnum
 
 from gitops_rollout.probe.questions import Question
@@ -34,7 +35,7 @@ _SHORT_UNIT = 16
 """The characters of a token, or of a few."""
 _ENOUGH_TOKENS = 64
 """The tokens within which even a wordy model gets to the point."""
-_TOO_LONG = re.compile(r"context|length|too (long|large)|tokens", re.I)
+TOO_LONG = re.compile(r"context|length|too (long|large)|tokens", re.I)
 _THINK_TAG = re.compile(r"[<\[◁]/?(?:\w{1,9}:)?think(?:ing)?[>\]▷]", re.I)
 _THINKS_ALOUD = re.compile(
     r"\W*((okay|ok|alright|hmm|first|so),|let me|let's|"
@@ -56,7 +57,7 @@ def grade_answer(reply: Reply, question: Question, max_tokens: int) -> Grade:
     if reply.ending is not Ending.COMPLETE:
         return Grade.SKIPPED if reply.ending in (Ending.TIMED_OUT, Ending.UNREACHABLE) else Grade.FAILED
     if reply.status != 200 or reply.defect:
-        is_declined = 400 <= reply.status < 500 or reply.status == 503 or _TOO_LONG.search(reply.error)
+        is_declined = 400 <= reply.status < 500 or reply.status == 503 or TOO_LONG.search(reply.error)
         return Grade.SKIPPED if is_declined else Grade.FAILED
     return find_garbage(reply) or _grade_text(reply, question, max_tokens)
 
@@ -73,6 +74,15 @@ def find_garbage(reply: Reply) -> Grade | None:
     # Clients show only the content. Reasoning stands in for it only if the token limit left no room.
     has_text = re.search(r"[^\W_]|\{\s*\}|\[\s*\]", content + (reasoning if reply.is_cut_off else ""))
     return None if has_text or any(name for name, _ in reply.tool_calls) else Grade.EMPTY
+
+
+def is_word_salad(reply: Reply) -> bool:
+    """Recognize prose whose tokens were drawn almost at random, as at a high temperature."""
+    # The client may have hung up while the model was still reasoning.
+    if find_garbage(replace(reply, is_cut_off=True)) in (Grade.UNDECODABLE, Grade.EMPTY):
+        return True
+    text = " ".join(_split(reply))
+    return _count_scripts(text) > 3 or _lacks_grammar(text, least_share=1 / 10)
 
 
 def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
@@ -120,12 +130,12 @@ def _loops(text: str) -> bool:
     return _ends_in_repeats(text, 200, 3) or len(words) >= max(12, 6 * len(set(words)))
 
 
-def _lacks_grammar(text: str) -> bool:
+def _lacks_grammar(text: str, least_share: float = 1 / 20) -> bool:
     """Random tokens have hardly any of the short words that hold sentences together."""
     words = _words(text)
     is_latin = sum(map(str.isascii, words)) > len(words) / 2
     common = sum(bool(_COMMON_WORD.fullmatch(word)) for word in words)
-    return is_latin and len(words) >= 12 and common < len(words) / 20
+    return is_latin and len(words) >= 12 and common < len(words) * least_share
 
 
 def _count_scripts(text: str) -> int:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.failure_odds import has_odds
 from gitops_rollout.api.policy.probe import ProbeRequest
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.probe.conversation import _BUILT_IN, Call, Judgement, _build_body, _Conversation
+from gitops_rollout.probe.conversation import _BUILT_IN, Call, Conversation, Judgement, _build_body
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.load_test_record import LoadTest
@@ -30,7 +30,7 @@ _BUSY_STATUSES = (429, 503)
 
 
 def add_load_test(
-    passed: Finding, conversation: _Conversation, answered: Mapping[str, Judgement], send: SendBatch
+    passed: Finding, conversation: Conversation, answered: Mapping[str, Judgement], send: SendBatch
 ) -> Finding:
     """Load the first model that generates, or else the first, and add the outcome to a probe's result."""
     circumstances = conversation.circumstances
@@ -39,9 +39,13 @@ def add_load_test(
     model = min(answered, key=lambda name: not answered[name].api.generates)
     api = answered[model].api
     body = json.dumps({**dict(_BUILT_IN)[api], "model": conversation.new_name(model)})
+
+    def send_translated(calls: Sequence[Call]) -> Sequence[Reply]:
+        return send([replace(call, body=conversation.translate(call.body or {}, model)) for call in calls])
+
     found = run_load(
         ProbeRequest("load", api, body),
-        send,
+        send_translated,
         timeout=conversation.probe.timeout,
         limit=circumstances.error_limit,
     )
@@ -59,9 +63,9 @@ def run_load(request: ProbeRequest, send: SendBatch, *, timeout: float, limit: f
     load = _Load(request, timeout, limit)
     while not load.is_over:
         replies = send(load.next_batch())
-        if obstacle := next(
-            (reply for reply in replies if reply.withheld or reply.ending is Ending.UNREACHABLE), None
-        ):
+        obstacles = [reply for reply in replies if reply.withheld or reply.ending is Ending.UNREACHABLE]
+        obstacles += [reply for reply in replies if reply.status == 429 and len(replies) == 1]
+        if obstacle := next(iter(obstacles), None):
             return Finding(
                 Answer.UNKNOWN, f"no load test: the candidate {describe_fault(obstacle, request.expect)}"
             )

@@ -10,6 +10,7 @@ from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.client import MAX_SECONDS, PodClient
 from gitops_rollout.probe.client_ports import asks_for_login, check_port, is_answer
 from gitops_rollout.probe.judge import Call, Stopped, run_probe
+from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.probe.targets import Target
@@ -44,9 +45,12 @@ def record_stable(
         )
     except Stopped:
         result = _OUT_OF_TIME
+    except RateLimited as error:
+        result = Finding(Answer.UNKNOWN, str(error))
     if result.answer is Answer.YES or recorder.is_stable_broken:
         return recorder.fill(blank, probe, client.key)
-    return Finding(Answer.UNKNOWN, client.mask(f"before stable stops: {result.description}"))
+    reason = client.mask(f"before stable stops: {result.description}")
+    return Finding(Answer.UNKNOWN, reason, fails_on_logprobs=result.fails_on_logprobs)
 
 
 def probe_candidate(  # noqa: PLR0913  # half are keywords
@@ -71,6 +75,8 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
         )
     except Stopped:
         result = _OUT_OF_TIME
+    except RateLimited as error:
+        result = Finding(Answer.UNKNOWN, str(error))
     alone = "" if client.stable or answers else " (stable has no Ready pod, so only the candidate was called)"
     return replace(result, description=client.mask(result.description + alone))
 

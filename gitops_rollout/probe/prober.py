@@ -230,7 +230,7 @@ class Prober:
 
                 proxy = self.find_proxy(inputs.key.namespace)
                 client = PodClient(stable, target, probe.timeout, key, run.cancelled, proxy=proxy)
-                circumstances = _find_circumstances(finder, stable, target)
+                circumstances = _find_circumstances(finder, stable, target, name)
                 if state.candidate is None:
                     blank = _blank_answers(state, name, probe)
                     run.keep(record_stable(probe, replace(client, stable=None), blank, circumstances))
@@ -261,12 +261,16 @@ class Prober:
         return run
 
 
-def _find_circumstances(finder: TargetFinder, stable: Target | None, target: Target) -> Circumstances:
+def _find_circumstances(
+    finder: TargetFinder, stable: Target | None, target: Target, name: str
+) -> Circumstances:
     state = finder.state
     specs = [finder.history[revision].text for revision in (state.stable, state.offered) if revision]
-    is_repeated = bool(state.current_quiet_steps)
+    earlier = undecided_result(state, name)
+    has_crashed = earlier is not None and earlier.failsOnLogprobs
     return Circumstances(
-        logprobs_risk="only the first run asks for them" if is_repeated else find_logprobs_risk(*specs),
+        logprobs_risk="the engine has crashed on them" if has_crashed else find_logprobs_risk(*specs),
+        is_repeated=bool(state.current_quiet_steps),
         load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
         error_limit=choose_error_limit(state.accepted.parsed_policy),
         has_users=bool(state.published.traffic_percent),

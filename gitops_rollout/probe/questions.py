@@ -33,6 +33,9 @@ QUESTIONS = (
 )
 """No prompt contains its answer, so an echo is wrong. Names and numbers are alike in many languages."""
 
+SAME_PROMPT = 0.75
+"""Another tokenizer counts at least this share of the tokens in plain English."""
+
 _FACTS = (
     "The dog is called Biscuit. The ship sails to Lisbon. The cook grows tulips. The flag is purple. "
     "The captain plays the violin."
@@ -47,14 +50,14 @@ _RECALL_QUESTIONS = (
 )
 """Only the beginning of the long prompt answers these."""
 
-_TEXTS = (
+PLAIN_TEXTS = (
     "Bake the bread for forty minutes.",
     "Paris is the capital of France.",
     "The server ran out of memory last night.",
 )
 VECTOR_BODIES: dict[Api, Object] = {
-    Api.EMBEDDINGS: {"input": [*_TEXTS]},
-    Api.RERANK: {"query": QUESTIONS[0].chat, "documents": [*_TEXTS]},
+    Api.EMBEDDINGS: {"input": [*PLAIN_TEXTS]},
+    Api.RERANK: {"query": QUESTIONS[0].chat, "documents": [*PLAIN_TEXTS]},
 }
 _PHRASES = (
     ("The farmer", "A teacher", "My neighbor", "The doctor", "Her brother", "An artist", "Our friend"),
@@ -67,10 +70,10 @@ _PHRASES = (
 def long_text(tokens: int, nonce: str) -> str:
     """Return about this many tokens. Its sentences vary, because repetition makes a small model repeat."""
     ending = "That was the story. Now a question of general knowledge.\n\n"
-    return _tell_story(tokens, nonce) + ending if tokens else ""
+    return tell_story(tokens, nonce) + ending if tokens else ""
 
 
-def _tell_story(tokens: int, nonce: str) -> str:
-    draws = shake_128(nonce.encode()).digest(tokens // 10 * len(_PHRASES))
+def tell_story(tokens: int, nonce: str) -> str:
+    draws = shake_128(nonce.encode()).digest(tokens // 11 * len(_PHRASES))
     story = " ".join(phrases[draw % len(phrases)] for draw, phrases in zip(draws, cycle(_PHRASES)))
     return f"{_FACTS} {story}\n\n"

@@ -5,7 +5,6 @@ only if it is far behind stable over all of them. The questions end as soon as t
 usually after two.
 """
 
-import json
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -13,11 +12,11 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.grading import _ENOUGH_TOKENS, _TOO_LONG, GARBAGE, SOUND, Grade, grade_answer
-from gitops_rollout.probe.questions import QUESTIONS, VECTOR_BODIES, long_text
-from gitops_rollout.probe.remedies import advise_setting, choose_remedies
+from gitops_rollout.probe.grading import _ENOUGH_TOKENS, GARBAGE, SOUND, TOO_LONG, Grade, grade_answer
+from gitops_rollout.probe.questions import QUESTIONS, long_text
+from gitops_rollout.probe.remedies import choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
-from gitops_rollout.probe.vectors import best_document, describe_drift
+from gitops_rollout.probe.vector_comparison import VectorComparer
 from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _LEAD = 7
@@ -44,7 +43,6 @@ _MIN_TOKENS = 16
 _MAX_TOKENS = {Api.CHAT: 256, Api.COMPLETIONS: 64}
 _ANSWER_SECONDS = 15
 """A model that never stops takes this long for every answer, so it must not grow with the timeout."""
-_VECTOR_TRIES = 3
 _MAX_SAMPLES = 4
 
 Ask = Callable[[ProbeRequest, str, Object, int | None], Pair]
@@ -71,6 +69,10 @@ class Reader:
     """Whether the candidate is behind in questions that have not ended."""
     on_sound: Callable[[], None] = lambda: None
     """Called when a model has answered the short questions soundly."""
+    changes: list[str] = field(default_factory=list, init=False)
+    """The differences from stable that a person must accept."""
+    refused_padding: int = field(default=0, init=False)
+    """The shortest long prompt that only stable's context has room for."""
     max_padding: int = field(default=0, init=False)
     padding: int = field(default=0, init=False)
     """The length of the long prompt that both revisions of the current model have read; else 0."""
@@ -82,18 +84,35 @@ class Reader:
     def read(self, model: str, api: Api, served: Pair, *, with_long_prompt: bool) -> Finding | None:
         """Read a model's answers. `served` holds its first replies, which show its speed."""
         if not api.generates:
-            found = self._read_vectors(model, api)
-            if found is None and api is Api.EMBEDDINGS:  # an engine may also return embeddings for a reranker
-                return self._read_vectors(model, Api.RERANK, is_optional=True)
+            vectors = VectorComparer(self.probe, self.ask, model, 0, longest=0)
+            found = vectors.compare(api)
+            self.add_vectors(vectors)
             return found
-        max_tokens = _choose_limit(self.probe, api, served)
         self._first_tokens.clear()
         self.padding = 0
         self._has_only_garbage = False
-        found = self._read_text(model, api, (0,), max_tokens)
-        if found is None and with_long_prompt and not self._has_only_garbage:
-            return self._read_text(model, api, self._choose_paddings(model, api), max_tokens)
-        return found
+        found = self._read_text(model, api, (0,), _choose_limit(self.probe, api, served))
+        return found or (self.read_long(model, api, served) if with_long_prompt else None)
+
+    def read_long(self, model: str, api: Api, served: Pair) -> Finding | None:
+        """Ask the model that was read last the same questions after a long prompt."""
+        if self._has_only_garbage:
+            return None
+        return self._read_text(
+            model, api, self._choose_paddings(model, api), _choose_limit(self.probe, api, served)
+        )
+
+    def add_vectors(self, vectors: VectorComparer) -> None:
+        """Add the outcome of one model's vectors or scores."""
+        name = excerpt(vectors.model)
+        self._keep(vectors.samples)
+        self.warnings += vectors.warnings
+        if drift := vectors.changes.get(Api.RERANK):
+            self.changes.append(f"the scores of {name} differ from stable's ({drift})")
+        elif drift := vectors.changes.get(Api.EMBEDDINGS):
+            self.vectors_changed = True
+            warning = f"the vectors of {name} are not comparable with stable's ({drift})"
+            self.warnings.insert(0, f"{warning}, so stored indexes must be rebuilt")
 
     def _choose_paddings(self, model: str, api: Api) -> Sequence[int]:
         """Return the lengths of the long prompt that stable can read without stalling its clients."""
@@ -172,8 +191,8 @@ class Reader:
                 candidate = Grade.FAILED
             if Grade.SKIPPED in (stable, candidate) and (story or candidate not in GARBAGE):
                 if not graded and (story or number >= _ENOUGH):
-                    if story and stable in SOUND and _TOO_LONG.search(pair.candidate.error):
-                        self.warnings.append(f"{request.padding} tokens fit only stable's context")
+                    if story and stable in SOUND and TOO_LONG.search(pair.candidate.error):
+                        self.refused_padding = request.padding
                     break
                 continue
             if stable not in (Grade.FAILED, Grade.SKIPPED) and not pair.stable.is_stand_in:
@@ -196,57 +215,6 @@ class Reader:
     def _hangs(self, pair: Pair, stable: Grade) -> bool:
         is_quick = stable in SOUND and pair.stable.seconds * self.probe.max_ratio < self.probe.timeout / 4
         return is_quick and pair.candidate.ending is Ending.TIMED_OUT
-
-    def _read_vectors(self, model: str, api: Api, *, is_optional: bool = False) -> Finding | None:
-        subject = f"{api} of {excerpt(model)}"
-        request = ProbeRequest("vectors", api, json.dumps(VECTOR_BODIES[api]))
-        for _ in range(_VECTOR_TRIES):
-            pair = self.ask(request, model, VECTOR_BODIES[api], None)
-            if is_optional and not all(reply.vectors for reply in pair):
-                return None
-            samples = (_build_sample(pair, "three texts:", *map(_show_vectors, pair)),)
-            if not (problem := self._compare_vectors(pair)):
-                break
-        else:
-            reason = f"{subject}: the candidate {problem}"
-            return Finding(Answer.NO, reason, fails_most_requests=True, answers=samples)
-        old = pair.stable.vectors
-        new = pair.candidate.vectors
-        if new is None or (pair.stable.is_for_record and not self.probe.is_standalone):
-            self.warnings.append(f"not compared: {subject}")
-            return None
-        self._keep(samples)
-        if old is None or pair.stable.is_stand_in:
-            reason = f"{subject}: the candidate returns {new.flaw}"
-            return self._report_alone(reason, samples) if new.flaw else None
-        if old.flaw:
-            self.warnings.append(f"not compared: {subject}, for which stable returns {old.flaw}")
-        elif api is Api.RERANK and best_document(old) != best_document(new):
-            self.warnings.append(f"{excerpt(model)} ranks another document first than stable does")
-        elif api is Api.EMBEDDINGS and (drift := describe_drift(old, new)):
-            warning = f"the vectors of {excerpt(model)} are not comparable with stable's ({drift})"
-            self.vectors_changed = True
-            self.warnings.insert(0, f"{warning}, so stored indexes must be rebuilt")
-        return None
-
-    def _compare_vectors(self, pair: Pair) -> str:
-        """Complete "the candidate …" if its vectors or scores are unusable, and stable's are not."""
-        old = pair.stable.vectors
-        new = pair.candidate.vectors
-        if old is None:
-            return ""
-        if new is None:
-            return "" if old.flaw else describe_fault(pair.candidate, Expectation())
-        if new.flaw and not old.flaw:
-            return f"returns {new.flaw}"
-        if new.count < old.count:
-            return f"returns results for {new.count} of {old.count} texts"
-        if old.length and new.length not in (old.length, self.probe.vector_length):
-            return (
-                f"returns vectors of length {new.length} instead of {old.length}, which breaks stored "
-                f"indexes; if that is intended, {advise_setting(self.probe, f'vectorLength: {new.length}')}"
-            )
-        return ""
 
     def _report_alone(self, reason: str, samples: tuple[Sample, ...]) -> Finding:
         remedy = choose_remedies(self.probe).nothing_to_compare
@@ -310,12 +278,3 @@ def _show_text(reply: Reply, grade: Grade) -> str:
     # A recorded sample has its fields in quotes, unless an earlier release wrote it.
     sample = reply.content if '"' in reply.content else f'"{reply.content}"'
     return f"{sample} ({grade})" if reply.content else f"({grade})"
-
-
-def _show_vectors(reply: Reply) -> str:
-    vectors = reply.vectors
-    if vectors is None:
-        return "no result"
-    if vectors.length == 1:
-        return vectors.flaw or f"scores {quote(vectors.sketch)}"
-    return vectors.flaw or f"vectors of length {vectors.length}"

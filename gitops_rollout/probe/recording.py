@@ -4,19 +4,19 @@ Both run the ordinary probe through a `Send` that calls one pod and returns its 
 
 The record in `rollout.yaml` has each request's status, token count and timing, the model names, the grades
 and form of the built-in answers, the engine's own numbers, log-probabilities and a summary of the vectors. It
-has no error message, and no name that seems to hold a credential. If an earlier release wrote it, the form of
-answers is not compared.
+has no error message, and no name that seems to hold a credential. A record of an earlier release lacks some
+requests, and the result names them.
 """
 
 from dataclasses import dataclass, field, replace
-from typing import cast
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
+from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
+from gitops_rollout.probe.client_defaults import DEFAULTS_REQUEST, describe_defaults
 from gitops_rollout.probe.conversation import _built_in_requests
-from gitops_rollout.probe.distance import PROMPTS, Prompt, decode_answers, encode_answers
+from gitops_rollout.probe.dialect import read_token_limit
+from gitops_rollout.probe.distance import REFUSED, ScoredAnswer, decode_answers, encode_answers, encode_texts
 from gitops_rollout.probe.form import Mark, describe_form, find_case
 from gitops_rollout.probe.grading import Grade, grade_answer
 from gitops_rollout.probe.judge import (
@@ -29,7 +29,9 @@ from gitops_rollout.probe.judge import (
     is_sound,
 )
 from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS
-from gitops_rollout.probe.replies import Ending, Pair, Reply
+from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault
+from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
+from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt
 from gitops_rollout.rollout.state.stable_answers import (
     RecordedReading,
     RecordedReply,
@@ -52,6 +54,7 @@ class Recorder:
     _replies: dict[str, tuple[ProbeRequest, Reply]] = field(default_factory=dict)
     _readings: dict[str, RecordedReading] = field(default_factory=dict)
     _reports: dict[str, _ModelReport] = field(default_factory=dict)
+    _refused_fields: dict[str, set[str]] = field(default_factory=dict, init=False)
 
     def send(self, call: Call, same_call: Call) -> Pair:
         pair = self.call_stable(call, replace(same_call, is_for_stable=True))
@@ -63,6 +66,8 @@ class Recorder:
         return Pair(replace(pair.stable, is_for_record=True), pair.candidate)
 
     def _add_reply(self, identity: str, request: ProbeRequest, reply: Reply) -> None:
+        if reply.refused_field:
+            self._refused_fields.setdefault(identity, set()).add(reply.refused_field)
         _, earlier = self._replies.get(identity, (request, reply))
         if earlier.seconds < reply.seconds and is_sound(earlier) and not describe_problem(request, earlier):
             reply = earlier
@@ -73,11 +78,16 @@ class Recorder:
         reading = self._readings.get(identity) or RecordedReading(
             identity, vectors=reply.vectors, promptTokens=reply.usage[0]
         )
-        max_tokens = cast("int", at(call.body, "max_tokens"))
+        max_tokens = read_token_limit(call.body)
         millis = max(reading.millis, round(reply.seconds * 1000) if reply.ending is Ending.COMPLETE else 0)
         if prompt := _find_scored_prompt(call):
-            lines = encode_answers(call.api, {prompt: reply.scored})
-            reading = replace(reading, logprobs=(*reading.logprobs, *lines))
+            answer = REFUSED if describe_fault(reply, Expectation()) else reply.answer
+            answers = decode_answers(call.api, reading.logprobs, reading.texts) | {prompt: answer}
+            reading = replace(
+                reading, logprobs=encode_answers(call.api, answers), texts=encode_texts(call.api, answers)
+            )
+        elif call.request == DEFAULTS_REQUEST:
+            reading = replace(reading, forms=(*reading.forms, " ".join(sorted(describe_defaults(reply)))))
         elif call.question is not None and (case := find_case(call.request)):
             form = " ".join(sorted(describe_form(case, call.question, reply, max_tokens)))
             reading = replace(reading, millis=millis, forms=(*reading.forms, form))
@@ -113,6 +123,7 @@ class Recorder:
                 millis=round(reply.seconds * 1000),
                 firstTokenMillis=round(reply.first_token * 1000),
                 sound=is_sound(reply),
+                refusedFields=tuple(sorted(self._refused_fields.get(identity, ()))),
             )
             replies.append(recorded)
         readings = tuple(self._readings.values())
@@ -137,20 +148,18 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
     def send(stable_call: Call, candidate_call: Call) -> Pair:
         reading = readings.get(_identify(stable_call))
         if prompt := _find_scored_prompt(stable_call):
-            scored = decode_answers(stable_call.api, reading.logprobs if reading else ()).get(prompt)
-            recalled = Reply(content=scored.sample if scored else "", logprobs=scored, is_recorded=True)
-            # Only the candidate can serve now, so it gets no request that stable has not survived.
-            return Pair(
-                recalled, call_candidate(stable_call, candidate_call).candidate if scored else recalled
+            scored = (
+                decode_answers(stable_call.api, reading.logprobs, reading.texts).get(prompt)
+                if reading
+                else None
             )
-        if reading and reading.forms and all(Mark.FAILED in form.split() for form in reading.forms):
-            # It may have ended stable's engine, and now only the candidate can serve.
-            refusal = Reply(is_recorded=True, recorded_form=reading.forms[0])
+            return _replay_scored(scored, stable_call, candidate_call, call_candidate)
+        recorded = by_request.get(_identify(stable_call))
+        if refusal := _replay_refusal(stable_call, recorded, reading):
             return Pair(refusal, refusal)
         pair = call_candidate(stable_call, candidate_call)
         if reading:
             return Pair(_replay_reading(reading, stable_call.question) or pair.stable, pair.candidate)
-        recorded = by_request.get(_identify(stable_call))
         is_listing = stable_call.api is Api.MODELS
         if is_listing and stable_call.request is None:
             return Pair(Reply(reports=answers.modelReports, is_recorded=True), pair.candidate)
@@ -171,6 +180,32 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
         return Pair(stable, pair.candidate)
 
     return send
+
+
+def _replay_refusal(
+    call: Call, recorded: RecordedReply | None, reading: RecordedReading | None
+) -> Reply | None:
+    """Return stable's reply to a request that the candidate is spared."""
+    for name in recorded.refusedFields if recorded else ():
+        if name in (call.body or ()):
+            return Reply(status=400, refused_field=name, is_recorded=True)
+    if reading and reading.forms and all(Mark.FAILED in form.split() for form in reading.forms):
+        # It may have ended stable's engine, and now only the candidate can serve.
+        return Reply(is_recorded=True, recorded_form=reading.forms[0])
+    return None
+
+
+def _replay_scored(scored: ScoredAnswer | None, stable_call: Call, call: Call, call_candidate: Send) -> Pair:
+    """Only the candidate can serve now, so it gets no request that stable has not survived."""
+    if scored is None or scored == REFUSED:
+        return Pair(*[Reply(logprobs=scored, is_recorded=True)] * 2)
+    if call.body is not None and not scored.positions:
+        call = replace(
+            call, body={name: value for name, value in call.body.items() if "logprobs" not in name}
+        )
+    usage = (scored.prompt_tokens, 0, 0)
+    recalled = Reply(content=scored.sample, logprobs=scored, usage=usage, is_recorded=True)
+    return Pair(recalled, call_candidate(stable_call, call).candidate)
 
 
 def _replay_reading(reading: RecordedReading, question: int | None) -> Reply | None:

@@ -1,9 +1,10 @@
 """The probe's remedies. In a rollout they name fields and pods, and outside one, options and servers."""
 
 import shlex
+from collections.abc import Iterable
 from typing import NamedTuple
 
-from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.api.policy.probe import AnswerChange, Api, Probe
 
 
 class Remedies(NamedTuple):
@@ -54,3 +55,8 @@ def choose_remedies(probe: Probe) -> Remedies:
 def advise_setting(probe: Probe, line: str) -> str:
     """Return the remedy that applies a setting, such as `contextLength: 4096`."""
     return f"add --set {shlex.quote(line)}" if probe.is_standalone else f"write {line}"
+
+
+def advise_declaration(probe: Probe, changes: Iterable[AnswerChange | None]) -> str:
+    names = sorted({*probe.answer_changes, *filter(None, changes)})
+    return "if that is intended, " + advise_setting(probe, f"answerChanges: [{', '.join(names)}]")

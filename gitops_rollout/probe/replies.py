@@ -10,6 +10,7 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.probe.dialect import find_refused_field
 from gitops_rollout.probe.distance import ScoredAnswer, read_answer
 from gitops_rollout.probe.vectors import read_embeddings, read_scores
 from gitops_rollout.rollout.state.stable_answers import Vectors, _ModelReport, fingerprint
@@ -102,11 +103,22 @@ class Reply:
     recorded_form: str = ""
     reports: tuple[_ModelReport, ...] = ()
     logprobs: ScoredAnswer | None = None
+    pieces: int = 0
+    """The number of times at which some of its text arrived."""
+    refused_field: str = ""
+    """A field of the request that the server does not support."""
+    retry_after: float = 0
+
+    @property
+    def answer(self) -> ScoredAnswer:
+        """Return its text, from which the client has removed the API key, with any log-probabilities."""
+        positions = self.logprobs.positions if self.logprobs else ()
+        return ScoredAnswer(quote(self.content or self.reasoning), positions, self.usage[0])
 
     @property
     def scored(self) -> ScoredAnswer | None:
-        """Return its log-probabilities with its text, from which the client has removed the API key."""
-        return self.logprobs and replace(self.logprobs, sample=quote(self.content or self.reasoning))
+        """Return `answer` if it has log-probabilities."""
+        return self.answer if self.logprobs else None
 
     def report_on(self, model: str) -> _ModelReport:
         name = fingerprint(model)
@@ -133,12 +145,13 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
     body = "\n".join(line for _, line in lines)
     reply, document = Reply(status=status, seconds=seconds, content=body), _parse_json(body)
     if status != 200:
-        return replace(reply, error=_error_message(document) or excerpt(body))
+        error = _error_message(document) or excerpt(body)
+        return replace(reply, error=error, refused_field=find_refused_field(status, error))
     if api.generates:
         data = [(time, line[5:].strip()) for time, line in lines if line.startswith("data:")]
         events = [(time, mapping(_parse_json(event))) for time, event in data]
         is_done = any(event == "[DONE]" for _, event in data)
-        reply = replace(reply, logprobs=read_answer([document], ""))
+        reply = replace(reply, logprobs=read_answer([event for _, event in events] or [document], ""))
         return _parse_generation(reply, events or [(0, mapping(document))], is_done=is_done)
     # Rerankers return `results`, or a bare list.
     entries = sequence(document) or sequence(at(document, "data")) or sequence(at(document, "results"))
@@ -146,7 +159,9 @@ def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], secon
         if not entries:
             return replace(reply, defect="returns no result")
         read = read_embeddings if api is Api.EMBEDDINGS else read_scores
-        return replace(reply, tokens=len(entries), vectors=read(entries))
+        counts = (_count(at(document, "usage", name)) for name in ("prompt_tokens", "total_tokens"))
+        usage = (next(filter(None, counts), 0), 0, 0)
+        return replace(reply, tokens=len(entries), vectors=read(entries), usage=usage)
     if not isinstance(mapping(document).get("data", ""), list | None):  # Ollama's empty list is null
         return replace(reply, defect="returns no list of models")
     names = (text(at(entry, "id")) for entry in sorted(entries, key=lambda entry: bool(at(entry, "parent"))))
@@ -198,6 +213,7 @@ def _parse_generation(reply: Reply, events: Iterable[tuple[float, Object]], *, i
         reasoning_fields=tuple(sorted(reasoning_fields)),
         usage=(prompt, counted, total),
         has_call_id=has_call_id,
+        pieces=len(set(times)),
     )
 
 

@@ -58,6 +58,8 @@ class Target:
     """Its own API key, in place of the client's."""
     path: str = field(default="", kw_only=True)
     """The part of its URLs before `/v1`."""
+    has_v1: bool = field(default=True, kw_only=True)
+    """If not, `path` leads to the API itself."""
     http_proxy: str | None = field(default=None, kw_only=True, repr=False)
     may_load: bool = field(default=True, kw_only=True)
     """Whether a request may make it load a model."""

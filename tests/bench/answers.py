@@ -87,9 +87,10 @@ class Model:
         return parse_reply(call.api, 200, [(0, json.dumps({"data": entries}))], 0.1)
 
     def _generate(self, body, draw):
-        prompt = body.get("prompt") or body["messages"][0]["content"]
+        limit = body.get("max_tokens", 264)  # the client hangs up on a longer stream
+        prompt = body.get("prompt") or " ".join(str(message["content"]) for message in body["messages"])
         words = len(prompt.split())
-        if words + body["max_tokens"] > self.context:
+        if words + limit > self.context:
             return Reply(status=400, error="exceeds the context length")
         if refusal := next((status for name, status in self.refuses if name in body), None):
             return Reply(status=refusal)
@@ -114,14 +115,14 @@ class Model:
             function = {"name": "get_weather", "arguments": self.call}
             deltas.append({"tool_calls": [{"id": self.call_id, "function": function}]})
         words += self.tool_tokens * ("tools" in body)
-        return self._respond(body, deltas[: body["max_tokens"]], words)
+        return self._respond(body, deltas[:limit], words)
 
     def _respond(self, body, deltas, words):
         seconds = len(deltas) * self.token_seconds
         if seconds > Probe().timeout:
             return Reply(Ending.TIMED_OUT, seconds=Probe().timeout)
         finish = self.finishes[any("tool_calls" in delta for delta in deltas)]
-        last = {"finish_reason": "length" if len(deltas) == body["max_tokens"] else finish}
+        last = {"finish_reason": "length" if len(deltas) == body.get("max_tokens") else finish}
         counts = self.usage(words, len(deltas) + 1)
         usage = dict(zip(("prompt_tokens", "completion_tokens", "total_tokens"), counts, strict=False))
         if body.get("stream"):

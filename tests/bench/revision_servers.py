@@ -110,7 +110,8 @@ def _write_jinja(template):
     fields = {"ROLE": "message.role", "TEXT": "message.content"}
     turn = " + ".join(fields.get(part, json.dumps(part)) for part in re.split("(ROLE|TEXT)", template.turn))
     return (
-        f"{{{{ {system} }}}}{{% for message in messages %}}{{{{ {turn} }}}}{{% endfor %}}"
+        f"{{% if messages[0].role != 'system' %}}{{{{ {system} }}}}{{% endif %}}"
+        f"{{% for message in messages %}}{{{{ {turn} }}}}{{% endfor %}}"
         f"{{% if add_generation_prompt %}}{{{{ {opening} }}}}{{% endif %}}"
     )
 
@@ -118,4 +119,5 @@ def _write_jinja(template):
 def _write_go_template(template):
     system, opening = _split_template(template)
     turn = template.turn.replace("ROLE", "{{ .Role }}").replace("TEXT", "{{ .Content }}")
-    return f"{system}{{{{ range .Messages }}}}{turn}{{{{ end }}}}{opening}"
+    default = f"{{{{ if not .System }}}}{system}{{{{ end }}}}"
+    return f"{default}{{{{ range .Messages }}}}{turn}{{{{ end }}}}{opening}"

@@ -6,6 +6,7 @@ from itertools import chain, repeat
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.probe import client
 from gitops_rollout.probe.circumstances import Circumstances
@@ -15,8 +16,10 @@ from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer
 from tests.probe.support import MARKS, probe_ports
-from tests.reconcile.support.single_replica import DOWNTIME, open_owner
-from tests.servers.engine import Engine, serve_engine
+from tests.reconcile.support.single_replica import DOWNTIME, open_owner, tag_of
+from tests.servers import templated
+from tests.servers.engine import PORT, Engine, serve_engine
+from tests.servers.templated import Chat, refuse
 
 COMPARING = Probe(compare_answers=True)
 POLICY = {"probe": {"compareAnswers": True}, "steps": ["100%"]}
@@ -59,7 +62,7 @@ def test_repair_of_a_garbled_stable_needs_no_merge():
 @pytest.mark.parametrize(("probe", "sent"), [(COMPARING, 1), (Probe(), 0)])
 def test_stable_is_spared_a_request_that_the_candidate_fails(probe, sent):
     engines = Engine(), Engine(confidence=None)
-    assert ("log-probabilities not compared" in run(*engines, probe).description) == bool(sent)
+    assert ("by text, without log-probabilities" in run(*engines, probe).description) == bool(sent)
     assert [str(engine.received).count("'logprobs'") for engine in engines] == [0, sent]
 
 
@@ -178,3 +181,50 @@ def test_revisions_with_one_cache_get_no_long_prompt_in_common(shares_cache):
     assert (result.answer, "short prompts only" in result.description) == (Answer.YES, shares_cache)
     assert stable
     assert stable.isdisjoint(candidate) == shares_cache
+
+
+def serve_templated(owner, **engines):
+    """Let each pod run the stand-in that is named like its image's tag."""
+    owner.serve = lambda pod, address: templated.serve(engines.get(tag_of(pod), Chat()), address, PORT)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("policy", [{}, {"capacity": DOWNTIME}], ids=["beside", "downtime"])
+def test_texts_are_compared_under_speculation(owner, policy):
+    serve_templated(owner, changed=Chat(weights=1))
+    owner.adopt(**POLICY, **policy, gate="Automatic")
+    owner.write("changed", flags=("--speculative-config", "{}"))
+    owner.run_until(lambda: "differ from stable's" in str(owner.turn().state.changedAnswers), merging=False)
+    assert "by text" in owner.turn().state.changedAnswers.reason
+
+
+@pytest.mark.slow
+def test_answers_that_cannot_be_compared_are_said_and_hold_nothing(owner):
+    unsteady = Chat(has_logprobs=False, is_steady=False)
+    serve_templated(owner, old=unsteady, new=unsteady)
+    owner.adopt(**POLICY, gate="Merge", proof="Manual")
+    while owner.gates():
+        owner.merge()
+        owner.wait(2)
+    owner.write("new")
+    note = "answers not compared for chat: stable's own answers vary too much"
+    owner.run_until(lambda: owner.gates() and note in owner.gate_text())
+    (check,) = owner.turn().external_checks
+    assert (check.verdict.passed, note in describe_external_check(check)) == (True, True)
+    owner.run_until(lambda: owner.served == "new")
+
+
+@pytest.mark.slow
+def test_a_good_revision_finishes_although_log_probabilities_have_crashed_it(owner):
+    faults = []
+
+    def crash(body):
+        faults.extend([None] * 5 * ("logprobs" in body))  # it restarts after some requests
+        return bool(faults) and not faults.pop() and refuse(500, "the engine is dead")
+
+    candidate = Chat(intercept=crash)
+    serve_templated(owner, new=candidate)
+    owner.adopt(**POLICY, gate="Automatic")
+    owner.write("new")
+    owner.run_until(lambda: owner.served == "new", merging=False)
+    assert sum("logprobs" in body for body in candidate.received) == 1

@@ -31,7 +31,8 @@ def answers(*tops, prompts=PROMPTS, sample="text"):
 )
 def test_requests_score_only_160_generated_tokens(api, keys):
     bodies = [distance.build_body(api, prompt) for prompt in PROMPTS]
-    assert all(set(body) == {"temperature", "max_tokens", "logprobs", *keys} for body in bodies)
+    shapes = {"stop", "stream", "stream_options"}
+    assert all(set(body) - shapes == {"temperature", "max_tokens", "logprobs", *keys} for body in bodies)
     assert sum(body["max_tokens"] for body in bodies) == 160
 
 

@@ -145,7 +145,7 @@ def test_slow_engine_that_never_ends_its_reasoning_is_reported():
 
 
 def test_lack_of_time_does_not_pass_a_suspect():
-    budget = iter(range(16))
+    budget = iter(range(16 + 2 * 8 + 1))  # the shapes go to each revision in turn
 
     def send(*calls):
         if next(budget, None) is None:

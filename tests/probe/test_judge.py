@@ -91,6 +91,7 @@ def test_a_thousand_adapters_get_few_requests():
     form = 2 * MAX_MODELS + 2 + 4 * 4 * 5
     long_prompt = 1 + 4 + 1  # the first measures stable's speed, and the last needs the beginning
     counted = 4
+    form += 4 * (2 * 8 + 1)  # the shapes, to each revision in turn, and the defaults
     assert (result.answer, pairs) == (Answer.YES, 2 + (2 + 4) * MAX_MODELS + long_prompt + counted + form)
 
 

@@ -113,8 +113,12 @@ def probe_within(pairs, stable, candidate):
     return run_probe(Probe(), send)
 
 
-def test_good_model_gets_sixteen_generating_requests():
-    assert probe_within(2 + 16, CHAT, CHAT).description == "the candidate lists 1 model, answers for 1"
+def test_good_model_gets_twenty_five_generating_requests():
+    shapes = 2 * 8  # to each revision in turn
+    assert (
+        probe_within(2 + 16 + shapes + 1, CHAT, CHAT).description
+        == "the candidate lists 1 model, answers for 1"
+    )
 
 
 def test_lack_of_time_neither_holds_good_adapters_nor_passes_a_suspect():

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from gitops_rollout.api.policy.probe import Api, Probe
-from gitops_rollout.probe.client import _is_out_of_time
+from gitops_rollout.probe.client import _STREAM_SECONDS, _is_out_of_time
 from gitops_rollout.probe.judge import Call, Stopped, run_probe
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Ending, Pair, Reply
@@ -50,6 +50,8 @@ class SlowPods:
             return reply
         first_token = (30 + call.request.padding) / (10 * self.tokens_a_second)
         seconds = first_token + reply.tokens / self.tokens_a_second
+        if call.max_events:  # the client hangs up
+            seconds = min(seconds, first_token + _STREAM_SECONDS)
         if seconds > self.timeout:
             return Reply(Ending.TIMED_OUT, seconds=self.timeout, is_stand_in=reply.is_stand_in)
         return replace(reply, seconds=seconds, first_token=reply.first_token and first_token)

@@ -107,18 +107,18 @@ class _Handler(BaseHTTPRequestHandler):
             self._generate(engine, body)
 
     def _generate(self, engine, body):
+        scores = {}
+        if "logprobs" in body:
+            shares = {"one": (share := engine.confidence()), "two": 1 - share}
+            top = [{"token": token, "logprob": math.log(share)} for token, share in shares.items()]
+            scores["logprobs"] = {"content": [{**top[0], "top_logprobs": top}]}
         if not body.get("stream"):
             fields = ("content", "reasoning", "reasoning_content")
             message = {name: "".join(delta.get(name, "") for delta in engine.deltas) for name in fields}
-            choice = {"message": message, "finish_reason": "length"}
-            if "logprobs" in body:
-                shares = {"one": (share := engine.confidence()), "two": 1 - share}
-                top = [{"token": token, "logprob": math.log(share)} for token, share in shares.items()]
-                choice["logprobs"] = {"content": [{**top[0], "top_logprobs": top}]}
-            self._json(200, {"choices": [choice]})
+            self._json(200, {"choices": [{"message": message, "finish_reason": "length", **scores}]})
             return
         self._start(200, "text/event-stream")
-        self._event({"delta": {"role": "assistant", "content": None}})
+        self._event({"delta": {"role": "assistant", "content": None}, **scores})
         while isinstance(engine.fault, bytes):
             self.wfile.write(engine.fault * 2**16)
         if engine.fault == "headers":

@@ -178,13 +178,13 @@ class CheckModel(DocumentModel):
         None, description="For the probe: the new context in tokens, if it is shorter than stable's."
     )
     compare_answers: bool | None = Field(
-        None, description="For the probe: ask for a merge if token probabilities differ from stable's."
+        None, description="For the probe: ask for a merge if the answers differ from stable's."
     )
     load_test: bool | None = Field(
         None, description="For the probe: send the candidate about 300 short requests before its traffic."
     )
     answer_changes: list[Annotated[AnswerChange, Field(strict=False)]] | None = Field(
-        None, description="For the probe: intended changes in the form of answers. A failure names them."
+        None, description="For the probe: intended changes in the answers. A failure names them."
     )
     timeout: Duration | None = Field(
         None, description="For the probe: the time for one whole answer; 30s by default, and at most 2m."

@@ -45,7 +45,7 @@ class Api(StrEnum):
 
 
 class AnswerChange(StrEnum):
-    """An intended change in the form of answers. None allows its own reversal in a later rollout."""
+    """An intended change in answers. None allows its own reversal in a later rollout."""
 
     NEW_REASONING = "newReasoning"
     NO_REASONING = "noReasoning"
@@ -59,6 +59,9 @@ class AnswerChange(StrEnum):
     NO_TOOLS = "noTools"
     NO_JSON_SCHEMA = "noJsonSchema"
     CPU_OFFLOAD = "cpuOffload"
+    CUT_OFF = "tokenLimit"
+    NO_STREAMING = "noStreaming"
+    OTHER_WEIGHTS = "otherWeights"
 
 
 @dataclass(frozen=True, slots=True)

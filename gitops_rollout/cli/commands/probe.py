@@ -20,9 +20,9 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selection import with_options
 from gitops_rollout.errors import BadSettings, CredentialsRefused
 from gitops_rollout.net.progress import report_progress
-from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.net.secrets import SecretReader, UnusableSecret
 from gitops_rollout.probe.standalone.result import ProbeResult, ProbeVerdict
-from gitops_rollout.probe.standalone.run import Plan, is_url, probe_servers
+from gitops_rollout.probe.standalone.run import Interrupted, Plan, is_url, probe_servers
 from gitops_rollout.probe.standalone.servers import Server
 from gitops_rollout.probe.standalone.settings import parse_setting_lines, read_settings
 
@@ -59,7 +59,7 @@ def _unsafe(flag: str, description: str) -> object:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Options:
-    url: Annotated[str, Argument(metavar="URL", help="The server to test, with or without /v1")]
+    url: Annotated[str, Argument(metavar="URL", help="The server to test, or the path of its API")]
     against: Annotated[
         str | None, _value("--against", "URL|FILE", "The version that serves now, or its recording")
     ] = None
@@ -116,8 +116,13 @@ def probe(args: _Options) -> None:
     Exit codes: 0 passed, 1 unreachable, 2 bad usage, 5 failed, 6 changed, 7 unknown.
     """
     plan = _build_plan(args)
-    with console.spinner("Probing"):
-        result = probe_servers(plan)
+    code = None
+    try:
+        with console.spinner("Probing"):
+            result = probe_servers(plan)
+    except Interrupted as interrupted:
+        result = interrupted.result
+        code = ExitCode.INTERRUPTED
     as_json = printable_json(result.to_json(), indent=2) + "\n"
     # Neither a closed pipe nor a full disk may cost the other outputs.
     try:
@@ -130,7 +135,7 @@ def probe(args: _Options) -> None:
             typer.echo(as_json if args.form is _Format.JSON else result.to_markdown(), nl=False)
     if args.record is not None and not result.recording:
         console.show_warning(f"{args.record} was not written, because the server did not pass")
-    raise typer.Exit(_ENDINGS[result.verdict][0])
+    raise typer.Exit(code or _ENDINGS[result.verdict][0])
 
 
 def _build_plan(args: _Options) -> Plan:
@@ -185,9 +190,10 @@ def _read_key(option: str, file: Path | None, variable: str | None) -> str:
         raise BadSettings(f"name either {option}-file or {option}-env")
     try:
         return SecretReader(file, variable).read()
-    except CredentialsRefused:
+    except CredentialsRefused as error:
         source = "-file must name a readable file" if file else "-env must name a variable"
-        raise BadSettings(f"{option}{source} that holds the key, on one line") from None
+        cause = f", but it {error.cause}" if isinstance(error, UnusableSecret) else ""
+        raise BadSettings(f"{option}{source} that holds the key on one line{cause}") from None
 
 
 def _show_progress(stage: str) -> None:
@@ -221,6 +227,9 @@ def _print_result(result: ProbeResult) -> None:
         out.print("\nLeft out:")
     for each in result.left_out:
         out.print(fill(single_line(str(each)), width, "- ", "  "), markup=False)
+    if result.verdict is not ProbeVerdict.UNREACHABLE:  # its one sentence has the remedy
+        out.print()
+        out.print(fill(single_line(f"Next: {result.next_step}"), width, following="  "), markup=False)
 
 
 def _write(file: Path | None, content: str) -> None:

@@ -98,7 +98,10 @@ def _check_values(answers: StableAnswers) -> None:
     if not (answers.models and answers.replies and answers.readings):
         raise ValueError("it is empty")
     for reading in answers.readings:
-        sketch = [*map(float, reading.vectors.sketch.split())] if reading.vectors else []
+        vectors = reading.vectors
+        sketch = [*map(float, " ".join((vectors.sketch, *vectors.sketches)).split())] if vectors else []
+        if vectors and not vectors.flaw and not vectors.sketch.strip():
+            raise ValueError("a summary of vectors is empty")
         has_samples = len(reading.samples) in (0, len(reading.grades))
         if not has_samples or not {*reading.grades} <= {*Grade} or not all(map(math.isfinite, sketch)):
             raise ValueError("a reading is damaged")

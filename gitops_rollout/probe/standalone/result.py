@@ -35,11 +35,19 @@ class OptionalTest(StrEnum):
     REQUESTS = "requests"
 
 
+_NEXT_STEPS = {
+    ProbeVerdict.PASSED: "Move traffic in steps, and watch errors and latency.",
+    ProbeVerdict.FAILED: "Keep clients off this server, fix the cause above, and probe it again.",
+    ProbeVerdict.CHANGED: "Read the answers or run your evaluation, and decide if the change is intended.",
+    ProbeVerdict.UNREACHABLE: "Correct the address or the access, and probe again.",
+    ProbeVerdict.UNKNOWN: "This is no pass. Remove the cause above, and probe again.",
+}
+_OTHER_WEIGHTS = " To declare another model, add --set 'answerChanges: [otherWeights]'."
 _TITLES = {
     OptionalTest.LOAD_TEST: "the load test",
     OptionalTest.IDLE_MODELS: "models that are not loaded",
     OptionalTest.LOGPROBS: "the comparison of token probabilities",
-    OptionalTest.LONG_PROMPTS: "token probabilities after long prompts",
+    OptionalTest.LONG_PROMPTS: "the comparison of answers after long prompts",
     OptionalTest.JSON_SCHEMA: "requests with a JSON schema",
     OptionalTest.COMPARISON: "every comparison",
     OptionalTest.REQUESTS: "the comparison of your requests",
@@ -75,14 +83,22 @@ class ProbeResult:
     """The file into which the candidate's answers were written."""
     seconds: float = 0
 
+    @property
+    def next_step(self) -> str:
+        if self.verdict is ProbeVerdict.PASSED and not self.stable:
+            return f"To test a new version, probe it with --against {self.recording or self.candidate}."
+        may_declare = self.verdict is ProbeVerdict.CHANGED and bool(self.distances)
+        return _NEXT_STEPS[self.verdict] + _OTHER_WEIGHTS * may_declare
+
     def to_json(self) -> Object:
         distances = {
-            each.model: {"short": each.short, "long": each.long, "limit": each.limit}
+            each.model: {"short": each.short, "long": each.long, "limit": each.limit, "byText": each.by_text}
             for each in self.distances
         }
         fields = {
             "verdict": self.verdict,
             "summary": self.summary,
+            "nextStep": self.next_step,
             "candidate": self.candidate,
             "stable": self.stable or None,
             "answers": [*map(asdict, self.answers)],
@@ -103,6 +119,7 @@ class ProbeResult:
             "\n".join(self._answer_table()),
             "Left out:" if self.left_out else "",
             "\n".join(f"- {code_span(str(each), 500)}" for each in self.left_out),
+            f"Next: {code_span(self.next_step, 500)}",
         ]
         return "\n\n".join(filter(None, blocks)) + "\n"
 

@@ -12,13 +12,16 @@ from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.probe.engines import _SGLANG_OWNER, _read_body, _read_entries
 from gitops_rollout.probe.replies import Reply
 
-_SAFE_OWNERS = frozenset({"llamacpp", "library", "llama-swap"})
+_SAFE_OWNERS = frozenset({"llamacpp", "library"})
 _SPECULATES = "speculative decoding has crashed engines on them"
 _MAY_SPECULATE = "they have crashed engines under speculative decoding, which this server does not rule out"
 _RISKY_OWNERS = {
     "tensorrt_llm": "some releases of TensorRT-LLM fail on them",
     "nvidia": "some of the engines behind Dynamo fail on them",
 }
+_ENGINE_SERIES = re.compile(r"^vllm:(num_requests_running|cache_config_info)[{ ]", re.MULTILINE)
+_ROUTER = re.compile(r'vllm:healthy_pods_total|^vllm:\w+\{(.*,)?server="', re.MULTILINE)
+"""The router of vLLM's production stack has gauges with the engine's names, for each of its servers."""
 _SPECULATION = "speculative_algorithm"
 
 
@@ -40,7 +43,10 @@ def find_risks(listing: Reply, get: Callable[[Api], Reply]) -> Risks:
     is_sglang = _SGLANG_OWNER in owners
     speculates = _ask_sglang(get) if is_sglang else _ask_vllm(get) if "vllm" in owners else None
     if speculates is None:
-        return Risks(_MAY_SPECULATE if is_sglang else "", _MAY_SPECULATE)
+        if isinstance(_read_body(get(Api.LOADED_MODELS)).get("models"), list):  # Ollama names any owner
+            return Risks()
+        # Gateways and routers name an owner, and hide the engine. A server that names none is a simple one.
+        return Risks(_MAY_SPECULATE if any(owners) else "", _MAY_SPECULATE)
     return Risks(_SPECULATES, _SPECULATES) if speculates else Risks(rules_out_speculation=True)
 
 
@@ -52,8 +58,8 @@ def _ask_sglang(get: Callable[[Api], Reply]) -> bool | None:
 
 
 def _ask_vllm(get: Callable[[Api], Reply]) -> bool | None:
-    """VLLM has these series only if it speculates."""
+    """VLLM has the series of speculation only if it speculates. Its router never has them."""
     reply = get(Api.METRICS)
-    if reply.status != 200 or not re.search("^vllm:", reply.content, re.MULTILINE):
+    if reply.status != 200 or not _ENGINE_SERIES.search(reply.content) or _ROUTER.search(reply.content):
         return None
     return bool(re.search("^vllm:spec_decode_", reply.content, re.MULTILINE))

@@ -7,13 +7,14 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from gitops_rollout.api.policy.probe import Api, Probe
+from gitops_rollout.api.policy.probe import AnswerChange, Api, Probe
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.conversation import Send, Stopped
 from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.pod_calls import _OUT_OF_TIME, _draw_nonce
+from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Reply, Withheld, excerpt
 from gitops_rollout.probe.standalone.recording_file import (
@@ -24,7 +25,14 @@ from gitops_rollout.probe.standalone.recording_file import (
 )
 from gitops_rollout.probe.standalone.result import LeftOut, OptionalTest, ProbeResult, ProbeVerdict
 from gitops_rollout.probe.standalone.risks import Risks, find_risks
-from gitops_rollout.probe.standalone.servers import Server, Unreachable, build_target, check_listing, url_of
+from gitops_rollout.probe.standalone.servers import (
+    Server,
+    Unreachable,
+    build_target,
+    check_listing,
+    url_of,
+    without_v1,
+)
 from gitops_rollout.probe.standalone.watch import Watch
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -53,6 +61,14 @@ class Plan:
     on_progress: Callable[[str], None]
 
 
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C has ended a probe. `result` describes the tests that had finished."""
+
+    def __init__(self, result: ProbeResult) -> None:
+        super().__init__()
+        self.result = result
+
+
 def is_url(written: str) -> bool:
     """Return whether an argument is a server's address, and not the path of a recording."""
     return "://" in written or (bool(_ADDRESS.fullmatch(written)) and not Path(written).exists())
@@ -66,6 +82,8 @@ def probe_servers(plan: Plan) -> ProbeResult:
         result = run.finish()
     except Unreachable as error:
         result = run.build_result(ProbeVerdict.UNREACHABLE, str(error))
+    except RateLimited as error:
+        result = run.build_result(ProbeVerdict.UNKNOWN, str(error))
     return replace(result, seconds=time.monotonic() - started)
 
 
@@ -104,6 +122,10 @@ class _Run:
         self.plan.on_progress(f"connecting to {url_of(target)}")
         while True:
             listing = self._get(target, Api.MODELS)
+            if target.path and 200 <= listing.status < 429 and not listing.models:
+                other = self._get(without_v1(target), Api.MODELS)
+                if other.models or other.status in (401, 403):
+                    target, listing = without_v1(target), other
             try:
                 check_listing(target, listing)
                 break
@@ -128,7 +150,6 @@ class _Run:
         recording = self.recording
         send: Send = watch.send
         circumstances = self._find_circumstances()
-        has_logprobs = self.plan.stable is not None and not self.risks.logprobs
         if recording:
             models = watch.select_models(recording.answers.models)
             send = replay_stable(replace(recording.answers, models=models), send)
@@ -137,9 +158,8 @@ class _Run:
                 spares_schema=circumstances.spares_schema or not recording.has_schema,
                 max_padding=recording.padding,
             )
-            has_logprobs = has_logprobs and recording.has_logprobs
-        probe = replace(self.probe, compare_answers=self.probe.compare_answers and has_logprobs)
-        return self._ask(probe, send, watch, circumstances)
+        compares = self.probe.compare_answers and self.plan.stable is not None
+        return self._ask(replace(self.probe, compare_answers=compares), send, watch, circumstances)
 
     def _record(self, file: Path) -> ProbeResult:
         """Ask every question that a later candidate may get, and keep the answers if the server passes."""
@@ -147,11 +167,7 @@ class _Run:
         watch = self._watch(None)
         watch.on_progress = lambda stage: self.plan.on_progress(f"recording: {stage}")
         recorder = Recorder(watch.send)
-        probe = replace(
-            self.probe,
-            compare_answers=self.probe.compare_answers and not self.risks.logprobs,
-            load_test=self.probe.load_test and not is_second_run,
-        )
+        probe = replace(self.probe, load_test=self.probe.load_test and not is_second_run)
         result = self._ask(probe, recorder.send, watch, self._find_circumstances())
         if result.verdict is not ProbeVerdict.PASSED:
             return result
@@ -168,21 +184,32 @@ class _Run:
 
     def _find_circumstances(self) -> Circumstances:
         return Circumstances(
-            spares_schema=bool(self.risks.schema), spares_idle_models=not self.plan.loads_models
+            logprobs_risk=self.risks.logprobs,
+            spares_schema=bool(self.risks.schema),
+            spares_idle_models=not self.plan.loads_models,
         )
 
     def _ask(self, probe: Probe, send: Send, watch: Watch, circumstances: Circumstances) -> ProbeResult:
         """Raises Unreachable if a server has gone meanwhile, unless the result blames it."""
         try:
             finding = run_probe(
-                probe, send, nonce=_draw_nonce(), circumstances=circumstances, send_batch=watch.send_batch
+                probe,
+                send,
+                nonce=_draw_nonce(),
+                circumstances=circumstances,
+                send_batch=watch.send_batch,
+                on_stage=watch.begin,
             )
         except Stopped:
             finding = _OUT_OF_TIME
-        if finding.answer is not Answer.NO:
+        except KeyboardInterrupt:
+            raise Interrupted(self._describe_interruption(watch)) from None
+        if finding.answer is not Answer.NO and not finding.fails_on_logprobs:
             for target in filter(None, (watch.client.stable, None if finding.is_broken else self.candidate)):
                 check_listing(target, self._get(target, Api.MODELS))
         finding = _require_evidence(finding, watch)
+        if self.stable and url_of(self.stable) == url_of(self.candidate):
+            finding = replace(finding, description=f"{finding.description}; both URLs are the same")
         mask = watch.client.mask
         verdict = _judge(finding, is_compared=self.plan.stable is not None)
         return replace(
@@ -191,6 +218,14 @@ class _Run:
             distances=tuple(replace(each, model=mask(each.model)) for each in finding.distances),
             left_out=tuple(self._list_left_out(watch, finding)),
         )
+
+    def _describe_interruption(self, watch: Watch) -> ProbeResult:
+        *finished, current = [*map(str, watch.stages)] or ["the list of models"]
+        summary = f"interrupted during {current}"
+        if not finished or watch.so_far is None:
+            return self.build_result(ProbeVerdict.UNKNOWN, summary)
+        summary += f"; finished: {'; '.join(finished)}. So far: {watch.client.mask(watch.so_far.description)}"
+        return replace(self.build_result(ProbeVerdict.UNKNOWN, summary), answers=watch.so_far.answers)
 
     def _list_left_out(self, watch: Watch, finding: Finding) -> Iterator[LeftOut]:
         plan = self.plan
@@ -217,10 +252,11 @@ class _Run:
             yield LeftOut(OptionalTest.LOGPROBS, reason, _RISKY)
         elif self.recording and not self.recording.has_logprobs:
             yield LeftOut(OptionalTest.LOGPROBS, "the recording has none")
-        elif self.plan.stable and finding.answer is Answer.YES and not finding.distances:
-            reason = "a server returned too few" if self.probe.compare_answers else "compareAnswers is false"
-            yield LeftOut(OptionalTest.LOGPROBS, reason)
-        elif any(distance.long is None for distance in finding.distances):
+        elif self.plan.stable and not self.probe.compare_answers:
+            yield LeftOut(OptionalTest.LOGPROBS, "compareAnswers is false")
+        elif any(distance.by_text for distance in finding.distances):
+            yield LeftOut(OptionalTest.LOGPROBS, "a server refuses or omits them, so texts were compared")
+        if any(distance.long is None for distance in finding.distances):
             yield LeftOut(OptionalTest.LONG_PROMPTS, "a server reads too slowly, or has a short context")
 
 
@@ -235,9 +271,25 @@ def _require_evidence(finding: Finding, watch: Watch) -> Finding:
         reason = f"the probe is incomplete, because {url_of(failing[0])} {watch.faults[failing[0]][0]}"
     elif stable and stable not in watch.has_served:
         reason = f"nothing was compared, because stable refuses these requests; {finding.description}"
+    elif remedy := _advise_comparison(finding, watch):
+        reason = f"{finding.description}; {remedy}"
     else:
         return finding
     return replace(finding, answer=Answer.UNKNOWN, description=reason)
+
+
+def _advise_comparison(finding: Finding, watch: Watch) -> str:
+    """Return the remedy for uncompared models, unless the verdict is `changed` anyway."""
+    is_declared = watch.probe.allows(AnswerChange.OTHER_WEIGHTS)
+    models = [model for model, _ in finding.uncompared if not is_declared or model in watch.idle]
+    if not models or finding.answers_changed or finding.vectors_changed:
+        return ""
+    excuse = "choose the models to test with --model or ignoredModels"
+    if any(model in watch.idle for model in models):
+        return f"load it on stable and add --load-models, or {excuse}"
+    return (
+        f"to pass without that, add --set 'compareAnswers: false', or {excuse}" if watch.generates else excuse
+    )
 
 
 def _judge(finding: Finding, *, is_compared: bool) -> ProbeVerdict:

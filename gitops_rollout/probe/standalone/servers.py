@@ -12,11 +12,13 @@ from yarl import URL
 
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.errors import BadSettings, CredentialsRefused
+from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.probe.tls import load_tls
 
 _API_PATH = re.compile(r"(/v1(/(models|chat/completions|completions|embeddings|rerank))?)?/*$")
+_ENDPOINT = re.compile(r"/(models|chat/completions|completions|embeddings|rerank)$")
 _HTML = re.compile(r"\s*<(!doctype|html|head|body|\?xml|h1|title)", re.IGNORECASE)
 _STARTING_STATUSES = (502, 503, 504)
 
@@ -26,7 +28,7 @@ class Server:
     """A running server with an OpenAI-style API."""
 
     url: str
-    """With or without `/v1`."""
+    """With or without `/v1`. An API under another path needs that path."""
     key: str = field(default="", kw_only=True, repr=False)
     ca_file: str | PathLike[str] | None = field(default=None, kw_only=True)
     """A PEM file with the authority of its certificate, in place of the system's."""
@@ -66,13 +68,18 @@ def build_target(server: Server, role: str) -> Target:
     )
 
 
+def without_v1(target: Target) -> Target:
+    """Take the URL for the API's own path, such as `/v3`."""
+    return replace(target, path=_ENDPOINT.sub("", target.path), has_v1=False)
+
+
 def url_of(target: Target) -> str:
     origin = URL.build(scheme="https" if target.tls else "http", host=target.address, port=target.port)
     return str(origin.origin()) + target.path
 
 
 def check_listing(target: Target, listing: Reply) -> None:
-    """Raise Unreachable unless a server's reply lists its models."""
+    """Raise Unreachable or RateLimited unless a server's reply lists its models."""
     if listing.models:
         return
     url = url_of(target)
@@ -82,6 +89,8 @@ def check_listing(target: Target, listing: Reply) -> None:
     check_login(target, listing)
     is_page = bool(_HTML.match(listing.content))
     fault = describe_fault(replace(listing, error="") if is_page else listing, Expectation())
+    if listing.status == 429:
+        raise RateLimited(url)
     if listing.status in _STARTING_STATUSES or not fault:
         cause = f"{url} {fault or 'lists no model'}"
         raise Unreachable(f"{cause}; if it is still loading its model, add --wait 10m", may_be_starting=True)

@@ -1,18 +1,22 @@
-"""Follow the requests of a probe: name its progress, and notice a missing key and withheld requests."""
+"""Follow a probe: name its progress, and notice a missing key and withheld requests."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.policy.probe import Api, Expectation, Probe, _spellings
+from gitops_rollout.api.policy.probe import Expectation, Probe, _spellings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.probe.changed_answers import SCORED_REQUESTS
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.conversation import Call, _rejects_api
-from gitops_rollout.probe.form import find_case
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, excerpt
+from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
+from gitops_rollout.probe.stages import Stage
 from gitops_rollout.probe.standalone.servers import check_login
 from gitops_rollout.probe.targets import Target
+from gitops_rollout.rollout.state.facts import Finding
+
+_MAY_BE_REFUSED = (*SCORED_REQUESTS, "vectors", "context")
+"""The requests with shapes or lengths that a sound server need not take."""
 
 
 @dataclass(slots=True)
@@ -34,13 +38,13 @@ class Watch:
     has_served: set[Target] = field(default_factory=set)
     faults: dict[Target, list[str]] = field(default_factory=dict)
     """Each completes "the server …", for a request that it has not served since its last answer."""
-    _stages: set[str] = field(default_factory=set)
+    stages: list[Stage] = field(default_factory=list)
+    """The stages that have begun."""
+    so_far: Finding | None = None
+    """The result of those that have finished."""
 
     def send(self, stable_call: Call, candidate_call: Call) -> Pair:
         """Raises Unreachable if a server wants another key."""
-        self._announce(
-            _name_stage(stable_call if candidate_call.body is None else candidate_call, self.probe)
-        )
         stable, candidate = self.client.send(stable_call, candidate_call)
         if self.client.stable and not stable.is_stand_in:
             self._note(self.client.stable, stable_call, stable)
@@ -48,7 +52,6 @@ class Watch:
         return Pair(self._select(stable), self._select(candidate))
 
     def send_batch(self, calls: Sequence[Call]) -> Sequence[Reply]:
-        self._announce("load test")
         return self.client.send_batch(calls)
 
     def select_models(self, listed: Sequence[str]) -> tuple[str, ...]:
@@ -89,26 +92,14 @@ class Watch:
         elif target not in self.has_served and not (call.request and call.request.expect.status != 200):
             check_login(target, reply)
 
-    def _announce(self, stage: str) -> None:
-        if stage and stage not in self._stages:
-            self._stages.add(stage)
-            self.on_progress(stage)
+    def begin(self, stage: Stage, later: Sequence[Stage], so_far: Finding) -> None:
+        self.stages.append(stage)
+        self.so_far = so_far
+        self.on_progress(f"{stage} ({f'then {later[0]}, {len(later)} to go' if later else 'the last test'})")
 
 
 def _is_refusal(call: Call, reply: Reply) -> bool:
     """Return whether a server only lacks a feature. Some say so with status 500."""
     is_optional = not {"logprobs", "tools", "response_format"}.isdisjoint(call.body or ())
+    is_optional |= call.request is not None and call.request.name in _MAY_BE_REFUSED
     return _rejects_api(reply) or (is_optional and reply.ending is Ending.COMPLETE)
-
-
-def _name_stage(call: Call, probe: Probe) -> str:
-    request = call.request
-    if request is None or request.api is Api.MODELS:
-        return ""
-    if request.name in SCORED_REQUESTS:
-        return "token probabilities"
-    if find_case(request):
-        return "streaming, tools and the form of answers"
-    if call.is_read:
-        return "long prompts" if request.padding else "easy questions" if call.question is not None else ""
-    return "your requests" if any(request.body == own.body for own in probe.requests) else "first answers"

@@ -28,6 +28,8 @@ class CheckVerdict:
     """The probe itself has passed, and a model answered it."""
     vectorsChanged: bool = False  # noqa: N815
     """Whether the probe found the candidate's embeddings not comparable with stable's."""
+    failsOnLogprobs: bool = False  # noqa: N815
+    """For an undecided probe: a request for log-probabilities has ended an engine, so no run repeats it."""
 
     @property
     def result(self) -> str:

@@ -7,7 +7,7 @@ of each transition.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
 
 from gitops_rollout.api.workload import Thresholds
@@ -103,12 +103,14 @@ class Sample:
 
 @dataclass(frozen=True, slots=True)
 class Distance:
-    """How far a model's token probabilities are from stable's, after short and after long prompts."""
+    """How far a model's answers are from stable's, after short and after long prompts."""
 
     model: str
     short: float | None
     long: float | None
     limit: float
+    by_text: bool = False
+    """Whether texts were compared, for lack of token probabilities."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +157,13 @@ class Finding:
     distances: tuple[Distance, ...] = field(default=(), kw_only=True, compare=False)
     is_broken: bool = field(default=False, kw_only=True, compare=False)
     """Whether an undecided probe would have failed the candidate, if a stable had done better."""
+    fails_on_logprobs: bool = field(default=False, kw_only=True, compare=False)
+    """Whether the probe is undecided because a request for log-probabilities has ended the engine."""
+    uncompared: tuple[tuple[str, str], ...] = field(default=(), kw_only=True, compare=False)
+    """Stable's models whose answers the probe has not compared, each with the reason."""
+
+    def with_uncompared(self, model: str, reason: str) -> "Finding":
+        return replace(self, uncompared=(*self.uncompared, (model, reason)))
 
     def __post_init__(self) -> None:
         if self.answers and not self.samples:

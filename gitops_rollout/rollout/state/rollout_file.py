@@ -108,6 +108,10 @@ _OPTIONAL_PROBE_FIELDS = (
     "context_length",
     "compare_answers",
     "logprobs",
+    "texts",
+    "failsOnLogprobs",
+    "sketches",
+    "refusedFields",
 )
 _OPTIONAL_NESTED_FIELDS = {
     "rejected": ("said", "unhealthy"),

@@ -20,6 +20,8 @@ class Vectors:
     """Completes "it returns …" if they are unusable."""
     sketch: str
     """Numbers between spaces: the scores, or a projection of the embeddings."""
+    sketches: tuple[str, ...] = ()
+    """A projection of each embedding."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +39,8 @@ class RecordedReading:
     """The form of each answer, as marks between spaces."""
     promptTokens: int = 0  # noqa: N815
     logprobs: tuple[str, ...] = ()
+    texts: tuple[str, ...] = ()
+    """The text and the prompt's tokens of each scored answer, also without log-probabilities."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +66,8 @@ class RecordedReply:
     firstTokenMillis: int  # noqa: N815
     sound: bool = False
     """Whether it had usable text, vectors or scores."""
+    refusedFields: tuple[str, ...] = ()  # noqa: N815
+    """The fields that it was sent without, because its API had refused them."""
 
 
 @dataclass(frozen=True, slots=True)

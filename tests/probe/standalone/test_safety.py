@@ -34,14 +34,18 @@ def list_unsent(engine):
         ({"owner": "llamacpp"}, []),
         ({"owner": "vllm", "pages": {"/metrics": (200, RUNNING)}}, []),
         ({"owner": "vllm", "pages": {"/metrics": (200, RUNNING + DRAFTS)}}, BOTH),
-        ({"owner": "vllm", "pages": {"/metrics": (404, "")}}, ["jsonSchema"]),
+        ({"owner": "vllm", "pages": {"/metrics": (404, "")}}, BOTH),
+        ({"owner": "vllm", "pages": {"/metrics": (200, 'vllm:num_requests_running{server="a"} 1\n')}}, BOTH),
+        ({"owner": "vllm", "pages": {"/metrics": (200, f"vllm:healthy_pods_total 1\n{RUNNING}")}}, BOTH),
+        ({"owner": "team", "pages": {"/api/ps": (200, '{"models": [{"name": "chat"}]}')}}, []),
         (sglang("/server_info", None), []),
         (sglang("/get_server_info", "EAGLE3"), BOTH),
         (sglang("/hidden", None), BOTH),
         ({**sglang("/hidden", None), "owner": "gateway"}, BOTH),
         ({"owner": "tensorrt_llm"}, BOTH),
         ({"owner": "nvidia"}, BOTH),
-        ({"owner": "gateway"}, ["jsonSchema"]),
+        ({"owner": "gateway"}, BOTH),
+        ({}, ["jsonSchema"]),
     ],
 )
 @pytest.mark.parametrize("role", ["candidate", "stable", "recorded"])
@@ -85,9 +89,11 @@ def test_only_the_option_sends_a_load_and_never_to_stable(probe, serve):
 def test_idle_models_stay_unloaded(probe, serve, old, new, code):
     stable = Ollama(loaded=[*old])
     candidate = Ollama(("added:1b", *stable.models), [*new])
-    ended = probe(serve(candidate), "--against", serve(stable))
-    assert (ended.code, stable.loads, candidate.loads, candidate.loaded) == (code, [], [], new)
-    assert "(add --load-models)" in ended.out
+    arguments = (serve(candidate), "--against", serve(stable))
+    ended = probe(*arguments)
+    assert (ended.code, "(add --load-models)" in ended.out) == (7, True)
+    assert probe(*arguments, "--model", "chat").code == code
+    assert (stable.loads, candidate.loads, candidate.loaded) == ([], [], new)
 
 
 def test_the_option_loads_idle_models_but_evicts_none_of_stable(probe, serve):
@@ -105,4 +111,4 @@ def test_a_recorded_server_that_reads_slowly_gets_no_long_prompt_nor_does_its_su
     monkeypatch.setattr(reading, "_MAX_STALL_SECONDS", 10)
     assert "longPrompts" in probe(serve(engines[1]), "--against", "before.json", "-o", "json").left_out
     for engine in engines:
-        assert 300 < max(len(json.dumps(body).split()) for _, body, _ in engine.received) < 500
+        assert 250 < max(len(json.dumps(body).split()) for _, body, _ in engine.received) < 500

@@ -91,14 +91,17 @@ class Owner(Team):
     def _start(self, pod):
         tag = tag_of(pod)
         self.started.append(tag)
-        model = "other" if tag == "renamed" else pod["spec"]["containers"][0]["args"][-1]
         address = loopback_address()
+        stack = self.engines[pod["metadata"]["uid"]] = self.stack.enter_context(ExitStack())
+        stack.enter_context(self.serve(pod, address))
+        return self.now, address
+
+    def serve(self, pod, address):
+        model = "other" if tag_of(pod) == "renamed" else pod["spec"]["containers"][0]["args"][-1]
         engine = Engine(models=(model,), **(MARKS if fault_of(pod) == "garbage" else {}))
         if fault_of(pod) == "changed":
             engine.confidence = lambda: 0.6
-        stack = self.engines[pod["metadata"]["uid"]] = self.stack.enter_context(ExitStack())
-        stack.enter_context(serve_engine(engine, address, PORT))
-        return self.now, address
+        return serve_engine(engine, address, PORT)
 
     def turn(self, command=None, seconds=30):
         def run(runner):

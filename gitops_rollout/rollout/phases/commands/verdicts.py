@@ -137,7 +137,11 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, _store_load_test(inputs, builder, result.load_test), verdict)
         elif earlier is None or earlier.reason != verdict.reason:
-            verdict = replace(verdict, at=(earlier.at if earlier else "") or result.since)
+            verdict = replace(
+                verdict,
+                at=(earlier.at if earlier else "") or result.since,
+                failsOnLogprobs=result.fails_on_logprobs or bool(earlier and earlier.failsOnLogprobs),
+            )
             builder = builder.with_state(undecided=(*_undecided_besides(builder.state, name), verdict))
     return builder
 
