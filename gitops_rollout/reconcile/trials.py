@@ -115,19 +115,26 @@ class Trial:
     def _search(
         self, runs: Iterable[_Run], values: Mapping[Field, Value], later_fields: Iterable[Field] = ()
     ) -> Outcome | None:
-        """Return the result of the newest run that has failed with any of the values, or has them all."""
+        """Return the result of the newest run that has failed with any of the values, or has them all.
+
+        An unfinished `rollback` does not hide that its target has passed before.
+        """
+        returning = None
         for run in runs:
             old = self.shared.read_revision(run.stable)
             new = self.shared.read_revision(run.revision)
             if run.outcome.result in FAILURES:
                 if self._shares_fault(old, new, values):
-                    return run.outcome
+                    return returning or run.outcome
             elif run.outcome.result is not Result.SKIPPED and self._is_ours(new, values, later_fields):
                 if run.outcome.result is Result.PASSED:
                     return self._check_replicas(run, values)
-                if not self._is_ours(old, values, later_fields):  # else it is trying something else
-                    return run.outcome
-        return None
+                if self._is_ours(old, values, later_fields):
+                    continue  # it is trying something else
+                if run.state.held is None:
+                    return returning or run.outcome
+                returning = returning or run.outcome
+        return returning
 
     def _is_ours(
         self, found: FieldValues | None, values: Mapping[Field, Value], later_fields: Iterable[Field]

@@ -297,6 +297,15 @@ STORIES = {
         add eu after staging
         finish eu
     """,
+    "new_region_starts_on_the_target_of_an_unfinished_rollback": """
+        pipelines prod
+        commit image=2
+        finish
+        commit local=3 in prod
+        finish
+        rollback prod
+        add eu after prod
+    """,
 }
 
 
