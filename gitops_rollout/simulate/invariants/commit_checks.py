@@ -36,11 +36,12 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
-from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.simulate.cluster.controller_counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
+from gitops_rollout.simulate.invariants.replica_sizes import weigh_stable_replica
 from gitops_rollout.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot
 from gitops_rollout.traffic.gateway_api.lint import lint_route
 from gitops_rollout.traffic.gateway_api.schema.inferencepool import pool_problems
@@ -151,7 +152,7 @@ def _evens_out_round(change: CommitChange) -> bool:
     kept = replicas_of(new, new.stable)
     shrunk = [name for name, count in replicas_of(old, old.stable).items() if kept.get(name, 0) < count]
     return bool(shrunk) and all(
-        weight * (serving[name] + Sizes.of(change.kind, new, name).to_candidate(kept.get(name, 0)))
+        weight * (serving[name] + int(kept.get(name, 0) * weigh_stable_replica(change.kind, new, name)))
         <= 100 * serving[name]
         for name in serving.keys() & shrunk
     )
@@ -504,8 +505,8 @@ def count_step_replicas(kind: Kind, state: State, step: Step, name: str, count: 
     replicas = step.replicas.count_out_of(count)
     if kind.parallel is None or not state.accepted.parsed_policy.capacity.forbids_surge:
         return replicas
-    sizes = Sizes.of(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
-    return sizes.to_candidate(sizes.to_stable(replicas, round_up=True))
+    size = weigh_stable_replica(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
+    return int(ceil(replicas / size) * size)
 
 
 def _replica_counter(change: CommitChange, name: str) -> Callable[[State], int]:

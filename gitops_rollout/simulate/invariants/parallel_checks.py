@@ -20,7 +20,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.gate import current_step
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
+from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.traffic.shutdown_order import list_frontends
@@ -33,6 +33,7 @@ from gitops_rollout.simulate.invariants.commit_checks import (
     intended_replicas,
     routed_share,
 )
+from gitops_rollout.simulate.invariants.replica_sizes import count_full_size, weigh_stable_replica
 from gitops_rollout.simulate.invariants.step_checks import format_share
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
 from gitops_rollout.timeline.rows import ReplicaCount
@@ -129,12 +130,14 @@ def replicas_needed(
                 smallest = kind.guarantees(state.accepted.controls).min_replicas.get(name, 1)
                 unavailable = max(unavailable, smallest, -(-count // 100))
                 # It moves whole replicas of either size.
-                sizes = Sizes.of(kind, state, name if name in kind.counts(state.accepted.controls) else WHOLE)
-                moved = max(policy.capacity.max_unavailable.rounded_down(sizes.candidate), 1)
-                if sizes.differ and revision == state.stable:
-                    unavailable = max(unavailable, sizes.to_stable(moved, round_up=True))
-                elif sizes.differ:
-                    unavailable = max(unavailable, sizes.to_candidate(1, round_up=True))
+                counted = name if name in kind.counts(state.accepted.controls) else WHOLE
+                size = weigh_stable_replica(kind, state, counted)
+                if size != 1 and revision == state.stable:
+                    new_count = count_full_size(kind, state, state.candidate or state.offered, counted)
+                    moved = max(policy.capacity.max_unavailable.rounded_down(new_count), 1)
+                    unavailable = max(unavailable, ceil(moved / size))
+                else:
+                    unavailable = max(unavailable, ceil(size))
             needed[name] = max(min(1, count), int(share * count) - unavailable)
     return needed
 

@@ -11,9 +11,10 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import replicas_of
-from gitops_rollout.rollout.strategies.own_sizes import Sizes, stable_counts
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange, _replaces_dead_stable, routed_share
 from gitops_rollout.simulate.invariants.parallel_checks import by_component, replicas_needed
+from gitops_rollout.simulate.invariants.replica_sizes import weigh_stable_replica
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
 
 
@@ -59,7 +60,9 @@ def _kept_by_stable(change: CommitChange, state: State) -> Thresholds:
     if change.kind.parallel is None:
         return state.partition or {}
     running = replicas_of(state, state.stable)
-    return {name: Sizes.of(change.kind, state, name).to_candidate(count) for name, count in running.items()}
+    return {
+        name: int(count * weigh_stable_replica(change.kind, state, name)) for name, count in running.items()
+    }
 
 
 def _share_beyond(change: CommitChange, state: State, kept: Thresholds) -> Fraction:
