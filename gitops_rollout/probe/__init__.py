@@ -10,7 +10,7 @@ It is an external check that the service reports itself, so the planner sees onl
 - Answers: `reading` compares those to the built-in `questions`, and `form_comparison` their `form`.
   `vector_comparison` does so for the `vector_texts`, and `client_defaults` for a request without options.
 - Requests as applications send them: `scored_answers` collects the answers to the `scored_prompts`.
-  `changed_answers` judges them by their `distance`, and by any `ignored_input`.
+  `changed_answers` judges them by their `distance`, and by any `ignored_input`. `sampling` must still vary.
 - Further tests: `client_ports` tries the ports that clients call, `context_length` looks for cut prompts, and
   `extra_models` tests the models that stable has not loaded. `load_requests` is the load test.
 - Limits: `circumstances` and `load_conditions` decide how far a run may go. `engines` and `logprobs_risk`

@@ -27,6 +27,7 @@ from gitops_rollout.probe.extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe.form_comparison import FormComparer
 from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
 from gitops_rollout.probe.replies import Pair, Withheld, excerpt
+from gitops_rollout.probe.sampling import SAMPLING_REQUEST, has_lost_sampling
 from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
 from gitops_rollout.probe.stages import OnStage, Stage
 from gitops_rollout.probe.vector_comparison import VectorComparer
@@ -135,7 +136,7 @@ class Examination:
         )
         pair = self.send(stable_call, call)
         request = stable_call.request
-        if request and (request == DEFAULTS_REQUEST or request.name in SCORED_REQUESTS):
+        if request and (request in (DEFAULTS_REQUEST, SAMPLING_REQUEST) or request.name in SCORED_REQUESTS):
             self.shape_seconds += max(reply.seconds for reply in pair)
         if has_users and call.is_read and pair.candidate.withheld is Withheld.NOT_LOADED:
             raise Stopped  # its clients have turned to another model
@@ -222,6 +223,10 @@ class Examination:
         if not is_due or served.api is not Api.CHAT or len(self.read) > _MAX_DEFAULTS:
             return None
         self.begin(Stage.DEFAULTS)
+        if self.probe.compare_answers and has_lost_sampling(self.conversation, model):
+            self.reader.changes.append(
+                f"{excerpt(model)} always gives the same answer at temperature 1, unlike stable"
+            )
         return compare_defaults(self.conversation, model, self.reader.warnings)
 
     def _read_long(self, model: str, served: Judgement, *, with_long_prompt: bool) -> Finding | None:

@@ -30,8 +30,8 @@ _SAME_GROWTH = 0.65
 _MIN_GROWTH = 20
 _MIN_COUNT = 6
 """An engine that counts fewer tokens for a prompt leaves out those that it had cached."""
-_MISDECODED = re.compile(r"\ufffd+[^\ufffd]|\?{3}|[ÐÑ].{0,2}[ÐÑ]")
-"""The token limit may cut the last character in two. Cyrillic that is read as Latin-1 is full of Ð and Ñ."""
+_MISDECODED = re.compile(r"\ufffd[^\ufffd]|\ufffd{3}|\?{3}|[\xc2-\xf4][\xa1-\xbf]")
+"""The token limit may cut the last character in two. The last choice is UTF-8 that was read as Latin-1."""
 
 
 class IgnoredInput(NamedTuple):

@@ -30,6 +30,7 @@ from gitops_rollout.probe.judge import (
 )
 from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault
+from gitops_rollout.probe.sampling import SAMPLING_REQUEST, identify_text
 from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
 from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt
 from gitops_rollout.rollout.state.stable_answers import (
@@ -86,6 +87,8 @@ class Recorder:
             reading = replace(
                 reading, logprobs=encode_answers(call.api, answers), texts=encode_texts(call.api, answers)
             )
+        elif call.request == SAMPLING_REQUEST:
+            reading = replace(reading, forms=(*reading.forms, identify_text(reply)))
         elif call.request == DEFAULTS_REQUEST:
             reading = replace(reading, forms=(*reading.forms, " ".join(sorted(describe_defaults(reply)))))
         elif call.question is not None and (case := find_case(call.request)):

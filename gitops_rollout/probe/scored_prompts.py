@@ -13,7 +13,8 @@ from gitops_rollout.api.policy.probe import Api
 MAX_TOKENS = 8
 """Rounding makes longer answers diverge, as it differs between GPUs and batches."""
 TOP = 5
-STOP_SEQUENCES = (" is", ",")
+STOP_SEQUENCES = (" of Spain", ",")
+"""An engine may find only those that are a single token."""
 
 
 class Shape(StrEnum):
@@ -100,7 +101,7 @@ _TOOL_RESULT = Prompt(
     fact="Denver",
 )
 STOP_PROMPT = Prompt("What is the capital of Spain?", "The capital of Spain", shape=Shape.STOP)
-SCRIPT_PROMPT = Prompt("Привет 🙂 今天天气很好。", "Привет 🙂 今天天气", shape=Shape.SCRIPT)
+SCRIPT_PROMPT = Prompt("今天天气很好。🙂 Привет", "Привет 🙂 今天天气", shape=Shape.SCRIPT)
 LENGTH_PAIRS = ((_BRIEF_SYSTEM, _FULL_SYSTEM), (_BRIEF_TURNS, _FULL_TURNS), (_BRIEF_TURNS, _TOOL_RESULT))
 """In each pair, the second prompt has more tokens only if its history reaches the model."""
 

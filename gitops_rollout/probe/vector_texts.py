@@ -22,7 +22,7 @@ _VARIED = (
     "  <p>France &amp; Spain share a border.</p>\r\n\r\nIt’s long — and high.  ",
     "The French government has its seat in Paris, on the Seine.",
     "Berlin is the capital of Germany.",
-    "Acetylsalicylic acid inhibits cyclooxygenase.",
+    PLAIN_TEXTS[0],  # a cache has this one, but not its neighbours
     "no",
 )
 _LENGTHS = (200, 440, 3000)

@@ -36,6 +36,8 @@ def read_embeddings(entries: Sequence[Json]) -> Vectors:
     flaw = ""
     if not all(vectors):
         flaw = "no vector"
+    elif 1 < len({str(at(entry, "index")) for entry in entries}) < len(entries):  # some servers count none
+        flaw = "several vectors with the same index"
     elif not all(map(math.isfinite, chain(*vectors))):
         flaw = "vectors with null, NaN or infinite values"
     elif any(len(vector) != length for vector in vectors):

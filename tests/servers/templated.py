@@ -26,7 +26,7 @@ _WORDS = (
     "opens",
     "quiet",
 )
-_FACTS = {"France": "Paris", "months": "12", "Japan": "Tokyo", "Spain": "Madrid", "Italy": "Rome"}
+_FACTS = {"France": "Paris", "months": "12", "Japan": "Tokyo", "Italy": "Rome"}
 _NAMES = ("Bolt", "Anna", "Denver")
 _OTHERS = ("rather", "somewhat")
 _LENGTH = 300
@@ -64,6 +64,7 @@ class Chat(Server):
     token_limit: int = 10**6
     has_logprobs: bool = True
     obeys_stop: bool = True
+    obeys_temperature: bool = True
     is_steady: bool = True
     tool_tokens: int = 0
 
@@ -88,7 +89,8 @@ class Chat(Server):
         return 200, {"choices": [{"message": {"content": " ".join(words)}, **ending}], **counts}
 
     def _write(self, prompt, body):
-        draw = Random(f"{self.weights} {prompt}" if self.is_steady else None)
+        is_sampled = body.get("temperature") == 1 and self.obeys_temperature
+        draw = Random(f"{self.weights} {prompt}" if self.is_steady and not is_sampled else None)
         if body.get("temperature", self.temperature) > 1.5:
             return [f"w{Random().random()}" for _ in range(_LENGTH)]
         facts = [fact for key, fact in _FACTS.items() if key in prompt[-40:]]
@@ -96,8 +98,10 @@ class Chat(Server):
         words = (
             ["It", "is", facts[0]] if facts else draw.choices(_WORDS, k=_LENGTH if "300" in prompt else 12)
         )
-        stops = [index for index, word in enumerate(words) if f" {word}" in body.get("stop", ())]
-        return words[: stops[0]] if stops and self.obeys_stop else words
+        text = "The capital of Spain is Madrid" if "Spain" in prompt else " ".join(words)
+        for stop in body.get("stop", ()) if self.obeys_stop else ():
+            text = text.partition(stop)[0]
+        return text.split()
 
 
 def _score(word, best):
@@ -114,6 +118,7 @@ class Encoder(Server):
     path: str = "/embeddings"
     split: Callable = str.split
     head: Callable = float
+    number: Callable = int
 
     def answer(self, path, body):
         if path != self.path:
@@ -131,7 +136,8 @@ class Encoder(Server):
             }
         rows = ([[draw.gauss() for _ in range(96)] for draw in map(Random, words)] for words in texts)
         vectors = [[*map(sum, zip(*row, strict=True))] for row in rows]
-        return 200, {"data": [{"embedding": vector} for vector in vectors], "usage": usage}
+        data = [{"embedding": vector, "index": self.number(index)} for index, vector in enumerate(vectors)]
+        return 200, {"data": data, "usage": usage}
 
 
 class _Handler(BaseHTTPRequestHandler):

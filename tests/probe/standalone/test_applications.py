@@ -80,6 +80,7 @@ HARMFUL = {
     "temperature": (Chat(), {"temperature": 2}, "failed", "check its default temperature"),
     "token limit": (Chat(), {"token_limit": 256}, "failed", "cuts answers off after 256 tokens"),
     "lower token limit": (Chat(token_limit=200), {"token_limit": 32}, "failed", "tokenLimit"),
+    "no sampling": (Chat(), {"obeys_temperature": False}, "changed", "the same answer at temperature 1"),
     "sampler": (Chat(), {"sampler": penalise}, "changed", "differ from stable's"),
     "weights behind a gateway": (GATEWAY, {"weights": 1}, "changed", "by text"),
     "weights that lose probabilities": (Chat(), {"weights": 1, "has_logprobs": False}, "changed", "by text"),
@@ -103,6 +104,7 @@ HARMFUL = {
         "fit only stable's",
     ),
     "accents": (Encoder(), {"split": lose_accents}, "changed", "indexes must be rebuilt"),
+    "indices": (Encoder(), {"number": lambda index: min(index, 14)}, "failed", "the same index"),
     "long text refused": (
         Encoder(),
         {"intercept": refusing("Biscuit", 500)},
@@ -124,6 +126,7 @@ HARMLESS = {
     "another path": (Chat(), {"api_path": "/v1beta/openai"}),
     "max_completion_tokens": (Chat(intercept=refusing('"max_tokens', 400, "Unsupported: 'max_tokens'")), {}),
     "an overstated context": (Encoder(reported_context=4096), {"reported_context": 512}),
+    "no indices": (Encoder(), {"number": lambda _: 0}),
     "rounded scores": (RERANKER, {"head": lambda score: round(score, 1)}),
 }
 
