@@ -1,6 +1,6 @@
 """Run random policies, fleets and faults, and compare the lost minutes with those that the policies need.
 
-python -m tests.simulate.outage_goal --runs 1000 --first-seed 100000 --jobs 2
+python -m tests.simulate.outage_goal --runs 1000 --first-seed 3000000 --jobs 2
 python -m tests.simulate.outage_goal --runs 1 --first-seed 7 --trace
 """
 
@@ -13,7 +13,6 @@ from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from fractions import Fraction
 from functools import partial
 from math import lcm
 from random import Random
@@ -37,15 +36,23 @@ from tests.simulate.support.random_policies import build_source, draw_policy, wi
 FIRST_WIDE_SEED = 100_000
 """Lower seeds draw no Deployment, Service route or everyday event, so pinned ones keep their scenarios."""
 FIRST_RESIZED_SEED = 1_000_000
-"""From here on, each commit also changes the GPUs of a replica and the count. No minutes are compared."""
+"""From here on, each commit also changes the GPUs of a replica and the count."""
 FIRST_RESIZED_AUTOSCALED_SEED = 2_000_000
 """From here on, that also goes for the workloads whose count an autoscaler owns."""
+FIRST_MIXED_SEED = 3_000_000
+"""From here on, half of the runs are resized. Use these seeds for new runs."""
 _RESIZINGS = ((4, 1), (4, 2), (2, 1), (6, 2), (3, 2), (1, 2), (1, 4), (2, 4), (2, 6), (2, 3))
 """The replicas before and after. Both revisions need the same GPUs in all."""
 _MINUTE = timedelta(minutes=1)
 _HOURS = 60
 """Short windows and slow reviews together let one gate take eight hours."""
-_NOT_COUNTED = (Excuse.AWAITS_MERGE, Excuse.HEADER_STEP, Excuse.SYNC_BEHIND, Excuse.MAKING_ROOM)
+_NOT_COUNTED = (
+    Excuse.AWAITS_MERGE,
+    Excuse.HEADER_STEP,
+    Excuse.SYNC_BEHIND,
+    Excuse.MAKING_ROOM,
+    Excuse.ROOM_TAKEN,
+)
 """These waits do not depend on the workload's rounds. `capacity-is-kept` limits each of them."""
 _STARVATION = timedelta(hours=3)
 _UNWATCHED = timedelta(hours=8)
@@ -60,6 +67,12 @@ class Outcome:
     seed: int
     failures: list[str] = field(default_factory=list)
     totals: Counter = field(default_factory=Counter)
+
+
+def _is_resized(seed, policy):
+    if seed >= FIRST_MIXED_SEED:
+        return Random(f"resized {seed}").random() < 0.5
+    return seed >= (FIRST_RESIZED_AUTOSCALED_SEED if "replicasFrom" in policy else FIRST_RESIZED_SEED)
 
 
 def draw_member(rng, name, pool, faults, load_minutes, *, seed):
@@ -77,7 +90,7 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     if "adopt" in policy or (kind == "graph" and "strategy" not in policy):
         replicas = max(2, replicas)  # one object needs two replicas to divide traffic
     resizing = {}
-    is_resized = seed >= (FIRST_RESIZED_AUTOSCALED_SEED if "replicasFrom" in policy else FIRST_RESIZED_SEED)
+    is_resized = _is_resized(seed, policy)
     if is_resized:
         is_divided = "adopt" in policy or (kind == "graph" and "strategy" not in policy)
         needs_two = is_divided or policy.get("capacity", {}).keys() == {"maxSurge", "maxUnavailable"}
@@ -93,7 +106,8 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     member.kind = kind
     member.is_resized = is_resized
     member.new_replicas = resizing.get("new_replicas", replicas)
-    member.rounds = Rounds(member.world.written_policy, replicas, load_minutes, 2 if kind == "graph" else 1)
+    drains = 2 if kind == "graph" else 1
+    member.rounds = Rounds(member.world.written_policy, member.new_replicas, load_minutes, drains, replicas)
     _draw_user_actions(rng, member, 3 * load_minutes + 20)
     member.is_aborted = False
     member.burst = []
@@ -215,43 +229,42 @@ def find_need(member):
     return need
 
 
-def judge(member, fleet, outcome):
+def _judge_minutes(member, totals):
+    """Compare the lost minutes with the need, and return the failures."""
     world = member.world
     meter = world.meter
+    need = find_need(member)
+    waits = {name: meter.excused.get(name, timedelta()) / _MINUTE for name in _NOT_COUNTED}
+    waited = sum(waits.values())
+    outage = meter.outage / _MINUTE
+    short = outage + meter.reduced / _MINUTE
+    failures = []
+    for name, minutes, needed in (("outage", outage, need.outage), ("shortfall", short, need.short)):
+        if minutes - waited > need.allow(needed):
+            allowed = f"{need.allow(needed):.0f} are allowed for {need}"
+            failures.append(f"{minutes - waited:.0f} minutes of {name}; {allowed}")
+    is_good = not (world.faults or world.evictions or member.is_aborted)
+    least = 1 - member.rounds.missing_share
+    if Excuse.ROOM_TAKEN in meter.excused and is_good and meter.lowest < least:
+        failures.append(f"capacity fell to {meter.lowest}, but one round leaves {least}")
+    totals.update({f"minutes not counted, {name}": minutes for name, minutes in waits.items()})
+    totals["minutes of outage"] += outage
+    totals["minutes of outage or reduced capacity"] += short - waited
+    totals["minutes needed"] += need.short
+    if world.written_policy.proof == "Manual" and member.review_time:
+        totals["workloads with slow reviews under Manual proof"] += 1
+        totals["minutes that those reviews add to a rolling update"] += waits[Excuse.AWAITS_MERGE]
+    return failures
+
+
+def judge(member, fleet, outcome):
+    world = member.world
     failures = [
         f"{found.invariant.id} at tick {found.tick}: {found.description}" for found in world.violations
     ]
-    is_good = not (world.faults or world.evictions or member.is_aborted)
-    if member.is_resized:
-        outcome.totals["workloads resized"] += 1
-    elif Excuse.ROOM_TAKEN in meter.excused:
-        outcome.totals["workloads that lost a GPU"] += 1
-        least = 1 - Fraction(member.rounds.missing, member.rounds.replicas)
-        if is_good and meter.lowest < least:
-            failures.append(f"capacity fell to {meter.lowest}, but one round leaves {least}")
-    else:
-        need = find_need(member)
-        outage = meter.outage / _MINUTE
-        waits = {name: meter.excused.get(name, timedelta()) / _MINUTE for name in _NOT_COUNTED}
-        outcome.totals.update({f"minutes not counted, {name}": minutes for name, minutes in waits.items()})
-        waited = sum(waits.values())
-        short = outage + meter.reduced / _MINUTE - waited
-        for name, minutes, needed in (
-            ("outage", outage - waited, need.outage),
-            ("shortfall", short, need.short),
-        ):
-            if minutes > need.allow(needed):
-                failures.append(
-                    f"{minutes:.0f} minutes of {name}; {need.allow(needed):.0f} are allowed for {need}"
-                )
-        outcome.totals.update(
-            {
-                "workloads judged by minutes": 1,
-                "minutes of outage": outage,
-                "minutes of outage or reduced capacity": short,
-                "minutes needed": need.short,
-            }
-        )
+    failures += _judge_minutes(member, outcome.totals)
+    outcome.totals["workloads"] += 1
+    outcome.totals["workloads resized"] += member.is_resized
     rejections = [snapshot.state.rejected for snapshot in member.snapshots if snapshot.state.rejected]
     if member.is_aborted:
         rejections = [rejection for rejection in rejections if rejection.unhealthy]
@@ -265,7 +278,10 @@ def judge(member, fleet, outcome):
         failures.append("capacity stays missing, and only a person's abort would restore it")
     elif not (member.has_ended or is_held or fleet.violations or stranded or lacks_room(member, fleet)):
         failures.append(f"the rollout does not end: {member.simulation._unfinished()}")
-    outcome.failures += [f"{member.key.name}: {failure}" for failure in failures]
+    proof = world.written_policy.proof
+    outcome.totals[f"workloads under {proof} proof"] += 1
+    outcome.totals[f"workloads under {proof} proof that failed"] += bool(failures)
+    outcome.failures += [f"{member.key.name} ({proof} proof): {failure}" for failure in failures]
 
 
 def _is_refused(policy):
@@ -332,7 +348,7 @@ def print_trace(fleet):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--runs", type=int, default=20)
-    parser.add_argument("--first-seed", type=int, default=FIRST_WIDE_SEED)
+    parser.add_argument("--first-seed", type=int, default=FIRST_MIXED_SEED)
     parser.add_argument("--jobs", type=int, default=1, help="processes")
     parser.add_argument("--trace", action="store_true", help="print the policies and the timeline")
     args = parser.parse_args()

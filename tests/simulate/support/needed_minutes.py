@@ -1,6 +1,7 @@
 """The loads and stops that a policy needs, worked out from the manual and not by the planner."""
 
 from dataclasses import dataclass
+from fractions import Fraction
 from itertools import pairwise
 from math import ceil
 
@@ -34,6 +35,17 @@ class Rounds:
     load_minutes: float
     drains: int = 1
     """A graph has two: its prefill workers stop after its decode workers have finished."""
+    former_replicas: int = 0
+    """Stable's count, if its replicas have another size. All other numbers are in the new replicas."""
+
+    @property
+    def stable_size(self):
+        """The new replicas that need the room of one of stable's."""
+        return ceil(self.replicas / (self.former_replicas or self.replicas))
+
+    @property
+    def is_single(self):
+        return 1 in (self.replicas, self.former_replicas)
 
     @property
     def missing(self):
@@ -44,9 +56,17 @@ class Rounds:
         if capacity.max_surge is None:
             return 0
         unavailable = capacity.max_unavailable.rounded_down(self.replicas)
-        if self.replicas == 1:
-            return int(capacity.accepts_downtime) if capacity.forbids_surge else unavailable
-        return max(1, unavailable) if capacity.forbids_surge else unavailable
+        if not capacity.forbids_surge:
+            return unavailable
+        if self.is_single:
+            return self.replicas * capacity.accepts_downtime
+        return max(self.stable_size, unavailable)
+
+    @property
+    def missing_share(self):
+        """A round stops whole replicas of stable."""
+        former = self.former_replicas or self.replicas
+        return Fraction(ceil(Fraction(self.missing, self.replicas) * former), former)
 
     def to_reach(self, reached):
         """Return the need of a rollout up to the step that has this many replicas."""
@@ -63,7 +83,7 @@ class Rounds:
         if not self.missing:
             return Need(rounds)
         loads = rounds * (self.load_minutes + STOP_MINUTES)
-        if self.replicas == 1:
+        if self.is_single:
             return Need(rounds, loads, loads)
         # Under Manual proof, the last step soaks after stable's last replica has lost its traffic.
         soak = policy.steps[-1].soak if policy.proof == "Manual" else 0
@@ -76,7 +96,7 @@ class Rounds:
             return Need(reached)
         minutes = reached * (self.load_minutes + STOP_MINUTES + self.drains * self.policy.timeouts.drain / 60)
         is_blind = self.policy.proof == "Manual"
-        return Need(reached, minutes, minutes if self.replicas == 1 or is_blind else 0)
+        return Need(reached, minutes, minutes if self.is_single or is_blind else 0)
 
     def to_replace(self, evictions):
         minutes = evictions * (self.load_minutes + STOP_MINUTES)

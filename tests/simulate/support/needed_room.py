@@ -31,13 +31,13 @@ def _find_round(member):
     """Return the GPUs that the policy's smallest round frees first, and those that its new pods need."""
     rounds = member.rounds
     size = member.world.scheduler.size
-    old = size // rounds.replicas
-    new = size // member.new_replicas
+    old = size // rounds.former_replicas
+    new = size // rounds.replicas
     is_in_place = not is_parallel(rounds.policy.strategy)
     if is_in_place and member.kind == "graph":
         return 0, new  # Dynamo's operator surges
     freed = old if rounds.missing else 0
     started = max(1, ceil(freed / new)) * new
     if is_in_place:
-        started = max(started, freed + (member.new_replicas - rounds.replicas) * new)
+        started = max(started, freed + (rounds.replicas - rounds.former_replicas) * new)
     return freed, started
