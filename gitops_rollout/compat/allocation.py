@@ -14,7 +14,7 @@ from gitops_rollout.rollout.allocation.describe import (
 )
 from gitops_rollout.rollout.allocation.model import Action, Move
 from gitops_rollout.rollout.allocation.next_move import next_move
-from gitops_rollout.rollout.allocation.observe import abort_goal, observe_return
+from gitops_rollout.rollout.allocation.observe import abort_goal, observe, observe_return
 from gitops_rollout.rollout.phases.observation.protection import find_protection, support_stable
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
@@ -115,3 +115,15 @@ def is_candidate_alone(state: State, counts: Thresholds) -> bool:
         and not graph.replicas.get(serving_component(state, counts), 1)
     )
     return scaled_to_zero or is_stable_unbound(state)
+
+
+def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether all traffic would load stable's ready replicas no more than the candidate's are now.
+
+    That is assumed if they cannot be counted.
+    """
+    state = builder.state
+    now = observe(inputs, builder)
+    candidate = now.candidate.capacity if now.candidate.is_reachable else 0
+    stable = 0 if state.stable in inputs.observation.unreachable else now.stable.capacity
+    return candidate is None or stable is None or 100 * candidate <= state.published.traffic_percent * stable

@@ -97,7 +97,7 @@ def summarize_transition(
         ),
         # `withdraw` tracks the workload's deletion.
         (before.withdraw != after.withdraw, _describe_deletion(after)),
-        (before.since.drain is not None and after.since.drain is None, Wording.DRAINED),
+        (before.is_draining and not after.is_draining, Wording.DRAINED),
         (bool(_describe_autoscaling(before, after)), _describe_autoscaling(before, after)),
         (_hands_over_replicas(before, after), Wording.HAND_OVER),
         (before.accepted.controls != after.accepted.controls, Wording.CONTROLS),
@@ -154,9 +154,9 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (after.since.clearSeconds > before.since.clearSeconds, "end its soak: every check is clear"),
         (bool(after.since.idle) > bool(before.since.idle), "start its retireDelay"),
         (before.turns != after.turns, "repeat the rollback"),
-        (after.since.unsynced != before.since.unsynced, _describe_route_sync(after)),
-        (after.published.failing > before.published.failing, "force the abort"),
-        (after.published.awaitsPods > before.published.awaitsPods, "wait for the pods of stable"),
+        (after.abort.unsynced_at != before.abort.unsynced_at, _describe_route_sync(after)),
+        (after.abort.is_failing > before.abort.is_failing, "force the abort"),
+        (after.abort.awaits_pods > before.abort.awaits_pods, "wait for the pods of stable"),
         (after.immediate not in (None, before.immediate), "roll back without further merges"),
         (
             None not in (before.workload.uid, after.workload.uid) and before.workload != after.workload,
@@ -195,7 +195,9 @@ def _describe_cleared_rejection(before: State, after: State) -> _Summary:
 
 
 def _describe_route_sync(state: State) -> str:
-    return "keep its pods until its route is synced" if state.since.unsynced else "its route is synced: drain"
+    return (
+        "keep its pods until its route is synced" if state.abort.unsynced_at else "its route is synced: drain"
+    )
 
 
 def _requests_restart(before: State, after: State) -> bool:

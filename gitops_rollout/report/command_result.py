@@ -129,7 +129,7 @@ def _abort_remark(state: State) -> str:
     if not state.has_route or not published_share(state):
         return ""
     kept = f". The candidate keeps {published_share(state)}% of the traffic until stable has"
-    if state.published.failing:
+    if state.abort.is_failing:
         return f"{kept} a ready replica"
     return f"{kept} more ready pods. To move it sooner, add --force"
 
@@ -138,7 +138,7 @@ def _sync_remark(workload: WorkloadReport, state: State) -> str:
     """Return a sentence on an earlier commit that the route still lacks; "" if the candidate stops anyway."""
     live = workload.seen.live_traffic
     share = live.weights.get(state.candidate or "") if live and not live.is_current else 0
-    if not share or state.since.drain is None:
+    if not share or not state.is_draining:
         return ""
     return f". The route is not synced, so the candidate keeps {share}% of the traffic until it is"
 

@@ -133,7 +133,7 @@ def _rollout_conditions(report: WorkloadReport, state: State) -> Iterator[Condit
         yield Condition("GatePassed", "True", "NothingAsked", "no gate is due")
     else:
         yield Condition("GatePassed", "False", "Waiting", f"gate {report.gate.step} is due")
-    if state.since.drain is None:
+    if not state.is_draining:
         yield Condition("Draining", "False", "NothingDrains", "")
     else:
         yield Condition("Draining", "True", "RequestsLeave", "it gets no new requests; its pods still run")

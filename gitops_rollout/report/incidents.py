@@ -41,7 +41,7 @@ def find_return_cause(state: State | None) -> ReturnCause | None:
         return None
     if state.rejected is None and state.is_postponed:
         return ReturnCause.POSTPONEMENT
-    return ReturnCause.REPLACEMENT if state.superseded == state.attempt else ReturnCause.ABORT
+    return ReturnCause.REPLACEMENT if state.abort.is_routine else ReturnCause.ABORT
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +88,7 @@ class IncidentFinder:
         is_loading = stable.is_short
         if pods is not None:
             is_loading = any(pod.state is PodState.STARTING and stable.id in pod.revisions for pod in pods)
-        return bool(self.state.since.unsynced) or not (is_loading and self._may_still_load(stable))
+        return bool(self.state.abort.unsynced_at) or not (is_loading and self._may_still_load(stable))
 
     def _serves_nothing(self) -> bool:
         rows = self.revisions

@@ -215,7 +215,7 @@ def _rollout_reason(report: WorkloadReport, state: State) -> Reason:
     rows = (
         (_is_suspended(report, state), Reason.SUSPENDED),
         *_hold_rows(report),
-        (state.since.drain is not None, Reason.DRAINING),
+        (state.is_draining, Reason.DRAINING),
         (any(note.code == "TRAFFIC_REFUSED" for note in report.notes), Reason.TRAFFIC_REFUSED),
         *_gate_rows(report),
         # No gate is due: its size is unknown, the workload has no replicas, or the source holds it back.

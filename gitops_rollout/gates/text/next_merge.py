@@ -6,6 +6,7 @@ from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.unattended import decide_unattended
+from gitops_rollout.rollout.state.abort import write_wait
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate, rollout_steps
 from gitops_rollout.rollout.state.inputs import Desired, PlanInput, Presence
@@ -40,10 +41,9 @@ def _state_after_merge(kind: Kind, state: State, merged: Gate) -> State:
     is_step = any(step.name == merged.base_step for step in rollout_steps(kind, state))
     step = merged.base_step if is_step else state.published.step
     return replace(
-        state,
+        write_wait(state, None),
         candidate=state.offered,
         published=replace(state.published, step=step, weight=state.published.weight or 1),
-        since=replace(state.since, drain=None),
         rewound=None,
         approvedOnce=state.rollout_approval if merged.approves_rest else state.approvedOnce,
     )

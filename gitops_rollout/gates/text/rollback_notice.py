@@ -11,7 +11,7 @@ from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.rollout.state.gate import targets_former_stable
-from gitops_rollout.rollout.state.model import RESTORING_STEP, Rejected, State
+from gitops_rollout.rollout.state.model import Rejected, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 
 _MAX_CAUSE = 700
@@ -58,7 +58,7 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
 def describe_setback(attempt: AttemptRecord) -> str:
     """Describe the failure or abort that ended an attempt, as a predicate: `failed at step 1: …`."""
     rejected, step = attempt.rejection, attempt.last.published.step
-    where = f" at step {quote(step)}" if step and step != RESTORING_STEP else ""
+    where = f" at step {quote(step)}" if step and not attempt.last.abort.has_restored else ""
     if rejected is not None and rejected.why == "failed":
         return f"failed{where}: {quote(_describe_failure(rejected), _MAX_CAUSE)}"
     by = _by_user(attempt.ordered_by)

@@ -34,7 +34,7 @@ def stable_traffic_gate_lines(_key: WorkloadKey, context: GateContext, _gate: Ga
         if state.is_superseded
         else _without_merge(limit)
     )
-    if state.accepted.parsed_policy.proof is Proof.CLUSTER or state.published.awaitsPods:
+    if state.accepted.parsed_policy.proof is Proof.CLUSTER or state.abort.awaits_pods:
         otherwise = "If nobody merges, traffic returns as stable's pods become ready."
     then = f"After the merge, {state.candidate} gets no traffic. {otherwise}"
     return confirmation_lines(fact, then=then)

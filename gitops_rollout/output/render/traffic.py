@@ -183,7 +183,7 @@ def _draining_pool(context: RenderContext, state: State, stable: Pool, candidate
         return None
     if state.published.weight == 100:
         return stable
-    if state.published.has_traffic or state.since.drain is None:
+    if state.published.has_traffic or not state.is_draining:
         return None
     # A candidate that is already out of the route stays out: its pool may be broken.
     route = mapping(load_single_or_none(context.published_files.get(ROUTE, b"")))

@@ -12,6 +12,7 @@ from gitops_rollout.kinds.values import read_count
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.rollout.plan import Plan
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.facts import ACCEPTED, LIVE, Answer, FactType, Finding, Observation
 from gitops_rollout.rollout.state.followed_service import FollowedService, Joining
 from gitops_rollout.rollout.state.model import State
@@ -63,7 +64,7 @@ def track_joining(
     service = replace(service, joining=None)
     if earlier is None or not service.both or service.guarded or state.candidate is None:
         return service
-    if state.stops_stable_first or state.forced == state.attempt:
+    if state.stops_stable_first or state.abort.cause is Cause.FORCED:
         return service
     wanted = list_selected(state, service)
     joining = earlier.joining

@@ -53,7 +53,7 @@ def observe(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
             now.candidate,
             ready=_count_serving(inputs, builder, state.candidate),
             is_reachable=state.candidate not in observation.unreachable,
-            is_failing=state.published.failing,
+            is_failing=state.abort.is_failing,
         ),
     )
 
@@ -168,7 +168,7 @@ def observe_return(inputs: PlanInput, builder: PlanBuilder) -> Allocation:
 def abort_goal(builder: PlanBuilder) -> Goal:
     """Return the goal of a candidate that leaves. If nothing has failed, no serving pod stops for stable."""
     state = builder.state
-    is_routine = (state.is_superseded or state.is_postponed) and not state.published.failing
+    is_routine = (state.is_superseded or state.is_postponed) and not state.abort.is_failing
     return Goal(Direction.BACK, is_urgent=not is_routine)
 
 
@@ -187,7 +187,7 @@ def _count_lasting(inputs: PlanInput, builder: PlanBuilder, now: Allocation) -> 
     if is_stable_observed(inputs, builder):
         return stable.wanted if _has_all_it_can_get(inputs, builder) else stable.ready
     # Stable has traffic already, so one replica serves, and that is better than a failing candidate.
-    is_enough = state.published.failing and state.published.traffic_percent < 100
+    is_enough = state.abort.is_failing and state.published.traffic_percent < 100
     return dict.fromkeys(stable.wanted, 1) if is_enough else {}
 
 
@@ -223,7 +223,7 @@ def is_stable_blocked(inputs: PlanInput, builder: PlanBuilder) -> bool:
 def find_room_hold(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
     """Return the hold under which a candidate that has not failed keeps its serving pods."""
     state = builder.state
-    if not state.is_superseded or state.published.failing:
+    if not state.is_superseded or state.abort.is_failing:
         return None
     is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
     if not is_short and strategy_traits(inputs.kind).object_per_revision:
@@ -236,7 +236,7 @@ def _regrows_in_rounds(inputs: PlanInput, builder: PlanBuilder) -> bool:
     state = builder.state
     if state.autoscaling or state.stops_stable_first or builder.policy.proof is not Proof.CLUSTER:
         return False
-    if not routing.is_restoring_stable(state):
+    if not state.abort.has_traffic_to_move:
         return False
     if builder.policy.capacity.max_surge is None:
         is_short = graphs_with_full_stable(inputs.kind, builder.history, state) != state.graphs
@@ -274,5 +274,5 @@ def is_weight_in_effect(inputs: PlanInput, builder: PlanBuilder) -> bool:
     if observation.live_traffic is not None:
         return observation.live_traffic.is_current and observation.answer_to(ACCEPTED) is not Answer.NO
     waited = inputs.now - parse_timestamp(traffic_changed(state))
-    has_drained = not state.published.awaitsPods and waited >= builder.limits.drain
+    has_drained = not state.abort.awaits_pods and waited >= builder.limits.drain
     return state.published.weight == 100 or has_drained

@@ -7,11 +7,12 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.allocation.describe import describe, divided_size, to_replicas
-from gitops_rollout.rollout.allocation.model import Action, Counts, Move
+from gitops_rollout.rollout.allocation.model import Action, Allocation, Counts, Move
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
 def publish_move(kind: Kind, builder: PlanBuilder, move: Move) -> PlanBuilder:
@@ -30,8 +31,21 @@ def publish_move(kind: Kind, builder: PlanBuilder, move: Move) -> PlanBuilder:
             return publish_replicas(
                 _publish_candidate(kind, builder, move.candidate), state.stable, move.stable
             )
-        case _:
+        case Action.WAIT | Action.DONE:
             return builder
+        case Action.RAISE_WEIGHT | Action.GROW_CANDIDATE | Action.SHRINK_STABLE:
+            raise ValueError(f"only a gate can publish the move {move.action.name}")
+
+
+def publish_return(kind: Kind, builder: PlanBuilder, before: Allocation, move: Move) -> PlanBuilder:
+    """Publish all parts of an abort's move. A shared object's counts follow from its partition."""
+    if move.action is Action.LOWER_WEIGHT:
+        builder = publish_weight(builder.with_published(header=None), move.weight)
+    if not builder.rolling_back or not strategy_traits(kind).object_per_revision:
+        return builder
+    if move.candidate != before.candidate.published:
+        builder = _publish_candidate(kind, builder, move.candidate)
+    return publish_restored_stable(kind, builder, move.stable)
 
 
 def publish_weight(builder: PlanBuilder, weight: int) -> PlanBuilder:

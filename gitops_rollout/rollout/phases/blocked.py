@@ -11,6 +11,7 @@ from gitops_rollout.rollout.phases.output_branch.candidate_edits import handle_c
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
 from gitops_rollout.rollout.phases.source_spec import spec_changes
 from gitops_rollout.rollout.phases.unattended import void_lost_approvals
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import CommandKind, PlanInput, PublishedPlanInput
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -38,7 +39,7 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
         rolled_back = _roll_back_if_wanted(inputs, edited, revisions_known=revisions_known)
         # A rollback has just begun or is under way: move its traffic, then recompute (`hold`) the partition
         # and the replica counts.
-        is_draining = edited.state.since.drain is not None or edited.state.published.has_traffic
+        is_draining = edited.state.is_draining or edited.state.published.has_traffic
         if rolled_back is not edited or (edited.rolling_back and is_draining):
             builder = strategy_of(inputs.kind).hold(
                 inputs, draining.drain_abandoned_candidate(inputs, rolled_back)
@@ -61,7 +62,7 @@ def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_k
         builder = vetoes.record_abort(inputs, builder)
         builder = builder.with_postponement(steps=(), once=False)  # only a merge may resume it
     if builder.state.is_superseded and inputs.command is not None:  # only `abort` is accepted
-        return builder.with_state(superseded=None)
+        return builder.with_cause(Cause.REQUESTED)
     aborts = builder.state._has_recorded_abort or (
         inputs.command is not None
         and inputs.command.kind is CommandKind.ABORT

@@ -89,7 +89,7 @@ def _describe_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> s
     """Describe the evidence against a cleanup, or return ""."""
     if inputs.desired.route_obstructed:
         return "another file occupies the place of the route"
-    if builder.state.since.drain is not None:  # `draining` ends this wait, and has declined to
+    if builder.state.is_draining:  # `draining` ends this wait, and has declined to
         return "the cluster has not applied the route, or did so only recently"
     state = builder.state
     observation = inputs.observation

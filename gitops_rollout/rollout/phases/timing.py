@@ -305,7 +305,7 @@ def immediate_rollback_deadline(
     if (
         gate is None
         or not state.has_deadlines
-        or state.since.drain is not None
+        or state.is_draining
         or not gates.advances_former_stable(inputs.kind, state, gate)
     ):
         return None

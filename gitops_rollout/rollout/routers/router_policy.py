@@ -43,7 +43,7 @@ from gitops_rollout.rollout.state.router_state import (
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic.routing import RESTORING_STEP, changed_components
+from gitops_rollout.rollout.traffic.routing import changed_components
 
 DEFAULT_RELEASE_GROUP = "serving"
 """The release group name in the router policy of a graph that declares no release groups."""
@@ -54,11 +54,9 @@ def router_change_due(kind: Kind, state: State, gate: Gate | None) -> str | None
     bindings, published = state.bindings, state.published
     if not manages_routers(state) or state.withdraw is not None:
         return None
-    # The candidate has all traffic, so stable may be unbound on purpose. RESTORING_STEP is no real step: it
-    # marks a rollback that waits for stable to recover.
-    promoting = is_candidate_approved(state) and published.weight == 100 and published.step != RESTORING_STEP
-    # `since.drain` is set while the rollout waits for requests to finish or for stable to recover.
-    gate_can_open = gate is not None and state.since.drain is None
+    # The candidate has all traffic, so stable may be unbound on purpose.
+    promoting = is_candidate_approved(state) and published.weight == 100 and not state.abort.has_restored
+    gate_can_open = gate is not None and not state.is_draining
     at_rest = state.candidate is None
     rules = (
         # No router policy has been written yet.

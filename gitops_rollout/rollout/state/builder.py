@@ -10,6 +10,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.state.abort import Abort, Cause, write_abort, write_cause, write_wait
 from gitops_rollout.rollout.state.approvals import Approvals
 from gitops_rollout.rollout.state.changes import PostponementChanges, PublishedChanges, StateChanges
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
@@ -129,7 +130,6 @@ class PlanBuilder:
             immediate=None,
             promoted=None,
             approvedOnce=None,
-            superseded=None,
             rewound=None,
             changedVectors=None,
             changedAnswers=self.state.changedAnswers if keeps_answers else None,
@@ -143,8 +143,15 @@ class PlanBuilder:
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,
         )
-        since = replace(self.state.since, proven=None, drain=None, unsynced=None)
-        return replace(ended.with_state(since=since), approved=None)
+        ended = ended.with_state(since=replace(self.state.since, proven=None)).with_cause(Cause.NONE)
+        return replace(ended, state=write_wait(ended.state, None), approved=None)
+
+    def with_cause(self, cause: Cause) -> "PlanBuilder":
+        """Record why the candidate leaves in this attempt."""
+        return replace(self, state=write_cause(self.state, cause))
+
+    def with_abort(self, abort: Abort) -> "PlanBuilder":
+        return replace(self, state=write_abort(self.state, abort))
 
     @property
     def approvals(self) -> Approvals:

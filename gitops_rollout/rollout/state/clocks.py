@@ -24,6 +24,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.rollout.state.abort import copy_wait
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import DRAINED
 from gitops_rollout.rollout.state.model import Health, Since, State
@@ -49,7 +50,7 @@ def traffic_changed(state: State) -> str:
 
 def last_progress(state: State) -> str:
     """Return when the rollout last moved."""
-    return state.since.progress or state.since.changed
+    return state.since.last_progress
 
 
 def is_bookkeeping(before: State, after: State) -> bool:
@@ -58,7 +59,7 @@ def is_bookkeeping(before: State, after: State) -> bool:
     These are `health` and the clocks. `since.drain` is the exception: it is also the flag that a wait is
     running, so setting or clearing it is a move of the rollout.
     """
-    same_wait = before.since.drain == after.since.drain
+    same_wait = before.abort.since == after.abort.since
     return same_wait and replace(after, since=before.since, health=before.health) == before
 
 
@@ -69,7 +70,7 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
     since = replace(state.since, began=(before.since.began or stamp) if is_limited else None)
     # No rollout is being observed, so drop the health record and the clocks that only observation needs.
     if builder.policy.proof is not Proof.CLUSTER or not (state.candidate or state.offered):
-        kept = Since(since.changed, since.proven, since.drain, unsynced=since.unsynced, began=since.began)
+        kept = copy_wait(since, Since(since.changed, since.proven, began=since.began))
         if before.cleans_up_at_deadline and _changes_only_policy(before, state):
             kept = replace(kept, progress=min(last_progress(before), stamp))
         return builder.with_state(since=kept, health=None)
@@ -172,13 +173,13 @@ def _progress_fields(state: State) -> tuple[object, ...]:
     # Nor does the part of a soak that passed before `promote` ended it.
     suspended = state.accepted.parsed_policy.suspend
     has_all_traffic = state.published.weight == 100
-    return route, state.bindings, state.since.drain, rejected, suspended, state.promoted, has_all_traffic
+    return route, state.bindings, state.abort.since, rejected, suspended, state.promoted, has_all_traffic
 
 
 def _traffic_fields(state: State) -> tuple[object, ...]:
     """Return the fields whose change may move traffic."""
     route_config = state.routed and state.routed.gated_route
-    return state.published.header, state.published.weight, route_config, state.bindings, state.since.drain
+    return state.published.header, state.published.weight, route_config, state.bindings, state.abort.since
 
 
 def _peak_weight(state: State) -> int:

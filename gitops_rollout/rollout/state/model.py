@@ -18,6 +18,8 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
+from gitops_rollout.rollout.state.abort import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414
+from gitops_rollout.rollout.state.abort import Abort, read_abort
 from gitops_rollout.rollout.state.approvals import Approval as Approval  # noqa: PLC0414
 from gitops_rollout.rollout.state.approvals import Approvals
 from gitops_rollout.rollout.state.approvals import Promotion as Promotion  # noqa: PLC0414
@@ -44,12 +46,6 @@ OLDEST_FORMAT = 1
 _NO_SURGE_FORMAT = 3
 RENDERER = 1
 """The version of the rules by which the output's objects are rendered."""
-
-RESTORING_STEP = "(restored)"
-"""The value of `published.step` while a rollback waits for stable to recover before moving traffic.
-
-It is not a valid name for a policy's step.
-"""
 
 StoredPartition = int | dict[str, int]
 """A partition as stored in the file: a number for a whole workload, or a map by component."""
@@ -353,6 +349,10 @@ class Since:
     idle: str | None = None
     """When the cluster showed stable's last replicas without traffic. `retireDelay` counts from here."""
 
+    @property
+    def last_progress(self) -> str:
+        return self.progress or self.changed
+
 
 @dataclass(frozen=True, slots=True)
 class Crash:
@@ -581,6 +581,15 @@ class State:
         return RolloutPhase.of(self.candidate, self.offered)
 
     @property
+    def abort(self) -> Abort:
+        return read_abort(self)
+
+    @property
+    def is_draining(self) -> bool:
+        """Return whether pods are kept for their requests. In an abort, that includes the wait for stable."""
+        return self.abort.since is not None
+
+    @property
     def approvals(self) -> Approvals:
         """Return the approvals, except that of the last gate, which `PlanBuilder.approvals` adds."""
         return Approvals(self)
@@ -647,7 +656,7 @@ class State:
     @property
     def is_superseded(self) -> bool:
         """Return whether the candidate's traffic waits for stable without a deadline, as nothing failed."""
-        return self.superseded == self.attempt and self.published.has_traffic
+        return self.abort.waits_without_deadline
 
     @property
     def stops_stable_first(self) -> bool:
@@ -762,14 +771,14 @@ class State:
     def draining_revision(self) -> str:
         """Return the revision whose pods the gate `drained` removes."""
         has_lost_traffic = self.phase.abandons_candidate or self.published.traffic_percent < 100
-        is_candidate = self.phase is RolloutPhase.ROLLING_BACK or (self.since.drain and has_lost_traffic)
+        is_candidate = self.phase is RolloutPhase.ROLLING_BACK or (self.is_draining and has_lost_traffic)
         return self.candidate if is_candidate and self.candidate else self.stable
 
     @property
     def has_deadlines(self) -> bool:
         """Return whether the next gate may pass at a deadline, without a merge or a proof."""
         is_immediate = self.approvals.is_immediate and self.published.traffic_percent < 100
-        return (self.since.drain is not None and not self.is_superseded) or is_immediate
+        return (self.is_draining and not self.is_superseded) or is_immediate
 
     @property
     def partition(self) -> Thresholds | None:

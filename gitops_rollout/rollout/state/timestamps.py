@@ -1,8 +1,10 @@
 """Format and parse the timestamps in the rollout file, and compute the end of a soak."""
 
 from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
 
-from gitops_rollout.rollout.state.model import State
+if TYPE_CHECKING:
+    from gitops_rollout.rollout.state.model import State
 
 
 def format_timestamp(now: datetime) -> str:
@@ -15,7 +17,7 @@ def parse_timestamp(timestamp: str) -> datetime:
     return datetime.fromisoformat(timestamp)
 
 
-def soak_ends_at(state: State, soak_length: int) -> datetime | None:
+def soak_ends_at(state: "State", soak_length: int) -> datetime | None:
     """Return when the current step's soak ends; None while it is paused or has not started."""
     since = state.since
     # `proven` is when the soak started.

@@ -52,7 +52,7 @@ def _is_template_restored(kind: Kind, state: State) -> bool:
     """Return whether a rollback has finished draining and published stable's template for all replicas."""
     return (
         state.phase is RolloutPhase.ROLLING_BACK
-        and state.since.drain is None
+        and not state.is_draining
         and strategy_traits(kind).rolls_back_by_template
     )
 

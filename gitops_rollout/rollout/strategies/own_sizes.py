@@ -12,7 +12,7 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.own_counts import revision_controls, with_full_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation import model
-from gitops_rollout.rollout.state.model import RESTORING_STEP, State
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
@@ -32,10 +32,10 @@ def counted_revision(kind: Kind, state: State) -> str:
     if state.phase is not RolloutPhase.ROLLING_BACK:
         return state.candidate or state.stable
     # While requests drain from the candidate, its template stays so that its pods do. The exception is
-    # RESTORING_STEP, where stable must get its replicas back before traffic moves, which takes stable's
+    # an abort in which stable must get its replicas back before traffic moves, which takes stable's
     # template. Under the InPlace strategy, raising the partition is enough for that.
-    can_keep_template = strategy_traits(kind).is_in_place or state.published.step != RESTORING_STEP
-    is_draining = state.since.drain is not None and can_keep_template
+    can_keep_template = strategy_traits(kind).is_in_place or not state.abort.has_restored
+    is_draining = state.is_draining and can_keep_template
     return state.candidate if state.candidate and is_draining else state.stable
 
 

@@ -79,7 +79,7 @@ def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:
 
     def is_broken(pod: ObservedPod) -> bool:
         # Kthena may re-create a pod after each crash, so that it never looks old.
-        waited = inputs.now - parse_timestamp(min(pod.since, state.since.drain or pod.since))
+        waited = inputs.now - min(filter(None, (parse_timestamp(pod.since), state.abort.since)))
         return pod.state is PodState.FAILING or have_pods_failed(state) or waited >= builder.limits.load
 
     pods = (pod for pod in inputs.observation.observed_pods or () if name in (WHOLE, pod.component))

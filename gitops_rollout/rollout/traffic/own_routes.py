@@ -53,4 +53,4 @@ def was_candidate_kept(builder: PlanBuilder) -> bool:
         return False
     graph = before.graph(before.candidate)
     is_running = graph is not None and graph.stage == "serving"
-    return is_running and not before.published.has_traffic and before.since.drain is None
+    return is_running and not before.published.has_traffic and not before.is_draining

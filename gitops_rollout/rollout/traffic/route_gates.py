@@ -77,7 +77,7 @@ def _build_route_gate(history: History, state: State, step: str, gateway: Gatewa
 
 def end_wait_gate(kind: Kind, history: History, state: State) -> Gate | None:
     """Return the gate that ends the current drain or rollback wait before its deadline, if there is one."""
-    if state.since.drain is None or state.candidate is None:
+    if not state.is_draining or state.candidate is None:
         return None
     return build_approval_gate(
         kind, history, state, TRAFFIC_TO_STABLE if routing.is_restoring_stable(state) else DRAINED

@@ -24,6 +24,7 @@ from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state import live_groups
+from gitops_rollout.rollout.state.abort import Stage
 from gitops_rollout.rollout.state.model import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -82,7 +83,7 @@ def serving_component(state: State, thresholds: Thresholds) -> str:
 
 def is_restoring_stable(state: State) -> bool:
     """Return whether the candidate still has traffic because a rollback is waiting for stable to recover."""
-    return state.published.step == RESTORING_STEP and state.published.has_traffic
+    return state.abort.stage is Stage.RESTORING
 
 
 def limiting_components(
@@ -197,7 +198,7 @@ def is_reverting_replicas(state: State) -> bool:
 
     Stable's certain replicas are then those below the lowest partition, not the published one.
     """
-    return state.phase is RolloutPhase.ROLLING_BACK and state.since.drain is None
+    return state.phase is RolloutPhase.ROLLING_BACK and not state.is_draining
 
 
 def is_stable_undersized(kind: Kind, history: History, state: State) -> bool:

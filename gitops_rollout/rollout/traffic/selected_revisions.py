@@ -41,7 +41,7 @@ def list_selected(state: State, service: FollowedService) -> tuple[str, ...]:
     both = (state.stable, state.candidate)
     if service.guarded:
         # A monitor may scrape the candidate through this Service, which its drain needs.
-        return both if published.has_traffic or state.since.drain else (state.stable,)
+        return both if published.has_traffic or state.is_draining else (state.stable,)
     # Without a route, the user's own one may rely on this Service for as long as stable has pods.
     weight = published.traffic_percent if state.has_route or published.split == 100 else 0
     if (0 < weight < 100 or service.joining) and service.both:

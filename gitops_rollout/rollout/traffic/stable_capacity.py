@@ -2,7 +2,7 @@
 
 Late in a rollout, stable has too few replicas for all requests. If both revisions share one workload object,
 about half of the replicas first return to stable, while the others keep serving as the candidate. If nothing
-has failed, all but one return, in rounds. If each revision has its own object, `draining` scales up stable's,
+has failed, all but one return, in rounds. If each revision has its own object, the abort scales up stable's,
 and only the checks of this module apply.
 """
 
@@ -12,10 +12,11 @@ from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.allocation.observe import count_ready, find_room_hold, observe
 from gitops_rollout.rollout.allocation.publish import graphs_with_full_stable
+from gitops_rollout.rollout.state.abort import write_wait
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
 from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
@@ -38,7 +39,7 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if broken_replicas.can_replace_first(inputs, builder):
         return builder
     if builder.state.is_superseded:
-        return _begin_round(inputs, _protect_replicas(inputs, builder))
+        return _begin_round(inputs, protect_replicas(inputs, builder))
     if min(count_ready_beside_pending(inputs, builder).values(), default=0) > 1:
         # Kthena replaces the pending replica first, which costs nothing. `continue_restoring` then protects
         # the ready ones.
@@ -47,11 +48,11 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         # The candidate must keep a ready replica, so the partition must protect those below it, too. Kthena
         # does not count a protected replica that is starting towards maxUnavailable, and would take down
         # another. So all are protected for now, which also keeps the step from replacing more of stable.
-        return _protect_replicas(inputs, builder)
+        return protect_replicas(inputs, builder)
     return _revert_upper_half(inputs, builder)
 
 
-def _protect_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+def protect_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Keep stable's template, which a rollback publishes while it waits, from replacing any replica."""
     if not builder.rolling_back or not strategy_traits(inputs.kind).rolls_back_by_template:
         return builder
@@ -66,7 +67,7 @@ def continue_restoring(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if broken_replicas.can_replace_first(inputs, builder):
         return _with_partition(builder, builder.state.lowest_partition or {})
     if _has_replaced_unready(inputs, builder):
-        return _protect_replicas(inputs, builder)
+        return protect_replicas(inputs, builder)
     if builder.state.is_superseded:
         return _begin_round(inputs, builder)
     return _resume_abort(inputs, builder)
@@ -106,8 +107,8 @@ def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             partition[name] = split.stable - size
     if not partition:
         return builder
-    since = replace(state.since, drain=format_timestamp(inputs.now))  # each round has the time for a load
-    return _with_partition(builder, partition).with_state(since=since)
+    builder = _with_partition(builder, partition)
+    return replace(builder, state=write_wait(builder.state, inputs.now))  # each round has the time for a load
 
 
 def _is_unseen(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -242,7 +243,7 @@ def why_stable_cannot_serve(inputs: PlanInput, builder: PlanBuilder) -> str:
         return "stable has no pods"
     if state.stable in observation.unreachable:
         return "the gateway cannot reach stable's backend"
-    if state.published.emptied and state.stable in observation.unapplied:
+    if state.abort.was_stable_emptied and state.stable in observation.unapplied:
         return "the cluster has not applied stable's scale-up, and may yet apply the removal of its last pods"
     return "stable has no ready pods" if observe(inputs, builder).stable.is_down else ""
 
@@ -256,15 +257,3 @@ def is_candidate_needed(inputs: PlanInput, builder: PlanBuilder) -> bool:
     is_stable_gone = inputs.observation.answer_to(Fact(FactType.GONE, state.stable)) is Answer.YES
     candidate = observe(inputs, builder).candidate
     return is_stable_gone or (candidate.is_reachable and not candidate.is_down)
-
-
-def can_stable_take_over(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether all traffic would load stable's ready replicas no more than the candidate's are now.
-
-    That is assumed if they cannot be counted.
-    """
-    state = builder.state
-    now = observe(inputs, builder)
-    candidate = now.candidate.capacity if now.candidate.is_reachable else 0
-    stable = 0 if state.stable in inputs.observation.unreachable else now.stable.capacity
-    return candidate is None or stable is None or 100 * candidate <= state.published.traffic_percent * stable

@@ -6,6 +6,7 @@ revision.
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Literal
 
 from gitops_rollout.api.policy.policy import Proof
@@ -20,6 +21,7 @@ from gitops_rollout.rollout.phases.observation import stuck_rollback
 from gitops_rollout.rollout.phases.source_spec import resizing
 from gitops_rollout.rollout.phases.source_spec.spec_changes import find_source_revision
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import blocking_checks
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, PublishedPlanInput
@@ -81,7 +83,7 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBui
     if state.held is not None and state.held.revision != state.stable:
         builder = builder.with_state(held=None)  # its target waits for the candidate to leave
     is_forced = command.force and state.candidate is not None and route_of(state).selects_pods
-    return builder.with_state(forced=state.attempt) if is_forced else builder
+    return builder.with_cause(Cause.FORCED) if is_forced else builder
 
 
 def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -89,7 +91,7 @@ def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return end_attempt(mark_aborted(inputs, builder))
     if builder.state.is_postponed or builder.state.is_superseded:
         # It is leaving already, and the deadlines of an abort apply from now on.
-        return mark_aborted(inputs, builder).with_state(superseded=None)
+        return mark_aborted(inputs, builder).with_cause(Cause.REQUESTED)
     if _is_newly_vetoed(builder) and builder.state.rejected is None:
         builder = mark_aborted(inputs, builder)
     # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
@@ -109,7 +111,9 @@ def _is_newly_vetoed(builder: PlanBuilder) -> bool:
 
 def mark_forced(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record an `abort --force`, after which the candidate does not count as capacity."""
-    return builder.with_published(failing=True) if _is_forced(inputs, builder) else builder
+    if not _is_forced(inputs, builder):
+        return builder
+    return builder.with_abort(replace(builder.state.abort, is_failing=True))
 
 
 def _is_forced(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -23,6 +23,7 @@ from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.phases.unattended import Authority, decide_unattended
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
@@ -155,7 +156,7 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     must_wait = state.candidate is not None and target.id not in (state.stable, state.offered)
     builder = builder.with_state(held=held if must_wait or target.digest != source_digest else None)
     # The command overrides an earlier rejection, and does not wait for a postponed rollout's next try.
-    return builder.with_postponement(retryAt=None).with_state(rejected=None, superseded=None)
+    return builder.with_postponement(retryAt=None).with_state(rejected=None).with_cause(Cause.REQUESTED)
 
 
 def _is_backward(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> bool:

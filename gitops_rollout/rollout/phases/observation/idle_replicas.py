@@ -59,7 +59,7 @@ def _has_failed_check(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bo
 def end_stalled_replacement(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
     """Return a drained candidate's replicas to stable if the newer revision does not come to take them."""
     state = builder.state
-    is_drained = state.has_route and not state.published.has_traffic and state.since.drain is None
+    is_drained = state.has_route and not state.published.has_traffic and not state.is_draining
     if state.phase is not RolloutPhase.REPLACING or not is_drained or gates.targets_former_stable(state):
         return None
     if state.is_replacing_load or not rounds.has_given_up_capacity(inputs.kind, state):

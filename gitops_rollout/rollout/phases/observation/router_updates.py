@@ -84,7 +84,7 @@ def is_restore_early(inputs: PlanInput, builder: PlanBuilder, change: str | None
     The traffic waits for that sync anyway, unless the candidate cannot serve either.
     """
     state = builder.state
-    may_lose_workers = state.published.emptied and state.stable in inputs.observation.unapplied
+    may_lose_workers = state.abort.was_stable_emptied and state.stable in inputs.observation.unapplied
     return (
         change == gates.RESTORE and may_lose_workers and stable_capacity.is_candidate_needed(inputs, builder)
     )

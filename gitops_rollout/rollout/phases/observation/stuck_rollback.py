@@ -114,7 +114,7 @@ def warn_if_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
     """Warn of the pods or differences that block a stuck rollback, and suggest a remedy."""
     if gate is None or not is_stuck(inputs, builder, gate):
         return builder
-    if builder.state.since.drain is not None:
+    if builder.state.is_draining:
         return builder.note("ROLLBACK_STUCK", _describe_held_wait(inputs, builder))
     if inputs.observation.answer_to(LIVE) is Answer.NO:
         resume = f"gitops-rollout resume {workload_ref(inputs.key)}"
@@ -139,7 +139,7 @@ def _describe_held_wait(inputs: PlanInput, builder: PlanBuilder) -> str:
     """Explain why a wait goes on after its deadline, with the remedy."""
     state, observation = builder.state, inputs.observation
     sync_remedy = "Look for an error or a suspension in the tool that applies the output branch"
-    if state.since.unsynced is None:
+    if state.abort.unsynced_at is None:
         obstacle = stable_capacity.why_stable_cannot_serve(inputs, builder) or "stable is not fully ready"
         if state.stable in observation.unapplied:
             remedy = sync_remedy

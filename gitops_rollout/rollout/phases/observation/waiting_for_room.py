@@ -18,6 +18,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.external_checks import external_checks
 from gitops_rollout.rollout.state.facts import CapacityWait
@@ -190,7 +191,7 @@ def _give_way(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = _withdraw(builder)
     state = builder.state
     # Nothing has failed, so its traffic waits for stable without a deadline.
-    return builder.with_state(superseded=state.attempt) if state.published.has_traffic else builder
+    return builder.with_cause(Cause.POSTPONED) if state.published.has_traffic else builder
 
 
 def _withdraw(builder: PlanBuilder) -> PlanBuilder:

@@ -32,6 +32,7 @@ from gitops_rollout.rollout.phases.source_spec import (
     started_rollback,
     succession,
 )
+from gitops_rollout.rollout.state.abort import Cause
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import rollout_steps
@@ -263,7 +264,7 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         return builder
     if wanted.id == state.stable:
         if state.is_superseded or state.postponed is not None:
-            builder = builder.drop_postponement().with_state(superseded=None)  # as urgent as an abort
+            builder = builder.drop_postponement().with_cause(Cause.REQUESTED)  # as urgent as an abort
         return end_attempt(builder) if state.offered is not None else builder
     # The wanted revision is still rejected, or is on offer already.
     if builder.state.rejected is not None or wanted.id == state.offered:
@@ -308,7 +309,7 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
         )
         builder = end_attempt(builder).with_state(origin=Origin(wanted.id)).note("DRAINS_FIRST", message)
         is_routine = state.held is None and state.published.has_traffic and not is_reverted
-        return builder.with_state(superseded=builder.state.attempt) if is_routine else builder
+        return builder.with_cause(Cause.SUPERSEDED) if is_routine else builder
     return offer_revision(builder, wanted) if state.held else _offer_from_source(inputs, builder, wanted)
 
 

@@ -64,7 +64,7 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
     bounds = replica_bounds(inputs.kind, builder.history, state)
     current, lowest = state.partition or {}, state.lowest_partition or {}
     # A rollback changes no replicas here while it waits for stable to recover or for requests to drain.
-    if builder.rolling_back and state.since.drain is not None:
+    if builder.rolling_back and state.is_draining:
         return builder.with_partition(current, lowest)
     if builder.rolling_back:
         # Raising an ordinal partition does not revert pods. So stable's template is published with the lowest

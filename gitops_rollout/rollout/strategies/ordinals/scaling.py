@@ -67,7 +67,7 @@ def lower_traffic_before_scaling(
     scales_down = any(counts.get(name, 0) < split.total for name, split in before.items())
     counts_unchanged = all(counts.get(name, 0) == split.total for name, split in before.items())
     # During a drain, adding replicas is safe, but removing them could cut off requests.
-    if builder.state.since.drain is not None:
+    if builder.state.is_draining:
         return builder, scales_down
     published = builder.state.published
     # There is no traffic to lower, no reason to lower it, or stable could not serve it because its routers

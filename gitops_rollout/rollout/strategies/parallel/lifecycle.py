@@ -19,13 +19,10 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation import refit
 from gitops_rollout.rollout.allocation.describe import describe, to_replicas
-from gitops_rollout.rollout.allocation.next_move import next_move
-from gitops_rollout.rollout.allocation.observe import abort_goal, observe_return
 from gitops_rollout.rollout.allocation.publish import (
     graphs_after_step,
     publish_move,
     publish_replicas,
-    publish_restored_stable,
     publish_split,
     publish_step,
     publish_weight,
@@ -64,7 +61,7 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     builder = _shrink_to_approved(inputs, builder)
     builder = publish_step(inputs.kind, builder, builder.state.partition or {})
     # Stable's shutdown ends once the candidate has all traffic and the drain is over.
-    if state.published.traffic_percent != 100 or state.since.drain is not None:
+    if state.published.traffic_percent != 100 or state.is_draining:
         return builder
     return _mark_leaving(builder, _graphs_in_final_shutdown(inputs, builder, state.stable))
 
@@ -85,7 +82,7 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     the partition rises to that of the previous step.
     """
     state = builder.state
-    if state.since.drain is not None or state.partition is None:
+    if state.is_draining or state.partition is None:
         return builder
     steps = gates.rollout_steps(inputs.kind, state)
     names = [step.name for step in steps]
@@ -111,11 +108,9 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
 
 
 def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Roll back: restore stable's replicas, and shut the candidate down once its requests have drained."""
+    """Shut the candidate down once its requests have drained. `advance_abort` has restored stable."""
     kind = inputs.kind
-    may_have_requests = builder.state.published.has_traffic or builder.state.since.drain is not None
-    move = next_move(observe_return(inputs, builder), abort_goal(builder))
-    builder = publish_restored_stable(kind, builder, move.stable)
+    may_have_requests = builder.state.published.has_traffic or builder.state.is_draining
     candidate = builder.state.candidate
     graph = builder.state.graph(candidate)
     if graph is None:
