@@ -74,7 +74,7 @@ help:
 	@echo "make compare      measure rollouts beside the real Argo Rollouts; takes over an hour; see CONTRIBUTING.md"
 	@echo "make manifests    regenerate the CRDs, the JSON Schemas, and the manifests that init --deploy and the chart copy"
 	@echo "make codes        regenerate docs/reference/codes.md and the alerts of 'gitops-rollout explain'"
-	@echo "make docs         regenerate docs/internals/planner.md and docs/rollout.svg; takes minutes"
+	@echo "make docs         regenerate docs/internals/planner.md and the diagrams; takes minutes"
 	@echo "make lock         regenerate .ci/image.lock, the hashes of the image's Python packages"
 	@echo "make sbom         write dist/sbom.json: the image's Python packages with licences (CycloneDX)"
 	@echo "make audit        check the image's Python packages for known vulnerabilities"
@@ -222,6 +222,7 @@ codes: $(INSTALLED)
 	$(BIN)/python -m docs.generators.codes
 
 docs: codes
+	$(BIN)/python -m docs.generators.abort
 	$(BIN)/python -m docs.generators.planner
 	$(BIN)/python -m docs.generators.picture
 

@@ -12,6 +12,7 @@ These modules work on plain numbers. Read them in this order:
 - `limits`: the arithmetic of a step. `return_limits` has that of an abort, and `service_limits` the shares
   that a Service can give.
 - `refit`: the replicas after the source has changed the counts or the budget.
+- `abort`: the state machine of a return to stable, with its deadlines. `abort_evidence` has its inputs.
 
 These connect them to the planner:
 

@@ -1,6 +1,9 @@
 """Build the allocation of a workload with one component."""
 
+from datetime import UTC, datetime, timedelta
+
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.rollout.allocation.abort_evidence import Evidence, Setup
 from gitops_rollout.rollout.allocation.limits import plan_round
 from gitops_rollout.rollout.allocation.model import (
     Allocation,
@@ -13,7 +16,13 @@ from gitops_rollout.rollout.allocation.model import (
     Side,
     Sizes,
 )
+from gitops_rollout.rollout.state.abort import Abort, Cause, Stage
+from gitops_rollout.rollout.state.time_limits import TimeLimits
 
+START = datetime(2026, 1, 5, tzinfo=UTC)
+LATE = START + timedelta(days=1)
+_WAIT = timedelta(minutes=10)
+LIMITS = TimeLimits(drain=_WAIT, settle=_WAIT / 60, progress=_WAIT, rollback=_WAIT, load=_WAIT, reload=_WAIT)
 ABORT = Goal(Direction.BACK, is_urgent=True)
 HOLD = Goal(Direction.HOLD, may_divert=True)
 
@@ -43,3 +52,15 @@ def allocation(stable, candidate, weight=0, *, surge=None, unavailable=0, room=R
         budget=Budget(limits={WHOLE: limit}, shrinks_early=surge is None, room=room),
         route=Route(components=frozenset({WHOLE}), weight=weight, **route),
     )
+
+
+def evidence(allocation, *, setup=None, **facts):
+    return Evidence(
+        setup=Setup(limits=LIMITS, **setup or {}), allocation=allocation, goal=ABORT, moved_at=START, **facts
+    )
+
+
+def abort_at(stage, cause=Cause.REQUESTED, **fields):
+    """Return an abort whose wait, if it has one, began at START."""
+    since = START if stage in (Stage.RESTORING, Stage.DRAINING) else None
+    return Abort(cause=cause, stage=stage, since=since, **fields).with_deadline(LIMITS, START)

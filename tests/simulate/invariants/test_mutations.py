@@ -10,6 +10,7 @@ from gitops_rollout.reconcile import rendered_plan
 from gitops_rollout.rollout.phases import timing
 from gitops_rollout.rollout.phases.observation import checks
 from gitops_rollout.rollout.phases.output_branch import merges
+from gitops_rollout.rollout.state import builder
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.model import Routed
 from gitops_rollout.rollout.strategies.ordinals import next_gate, partition
@@ -127,9 +128,9 @@ MUTATIONS = {
         "no object is removed while it has prune protection",
     ),
     "the drain is skipped": Mutation(
-        draining,
-        "start_wait",
-        lambda _real: lambda _inputs, draft: draft,
+        builder,
+        "write_abort",
+        lambda real: lambda state, value: real(state, replace(value, since=None)),
         "a commit changes the workload or its route, never both",
         faults="lag,changes,orders",
     ),

@@ -1,16 +1,18 @@
 """Deliberate planner bugs in DynamoGraphDeployment rollouts, each with the invariant that must catch it."""
 
+from dataclasses import replace
 from types import MappingProxyType
 from typing import Any
 
 from gitops_rollout.kinds.dynamograph.rendering import parallel as parallel_graphs
 from gitops_rollout.output.render import workload
 from gitops_rollout.rollout import transitions
-from gitops_rollout.rollout.allocation import limits, publish
+from gitops_rollout.rollout.allocation import abort, limits, publish
 from gitops_rollout.rollout.phases.observation import advance
+from gitops_rollout.rollout.state import builder
 from gitops_rollout.rollout.state.facts import Answer, FactType, Observation
 from gitops_rollout.rollout.strategies.parallel import lifecycle
-from gitops_rollout.rollout.traffic import draining
+from gitops_rollout.rollout.traffic import draining, observe_abort
 from gitops_rollout.rollout.transitions import Transition
 from tests.simulate.support.mutations import Mutation
 
@@ -73,9 +75,9 @@ GRAPH_MUTATIONS = {
         faults="none",
     ),
     "a candidate goes before stable is whole": Mutation(
-        draining,
-        "_restore_stable_graph",
-        lambda _real: draining.remove_candidate_traffic,
+        abort,
+        "_begin",
+        lambda _real: abort.return_all_traffic,
         "without a route, the desired replicas minus maxUnavailable stay ready",
         policy="parallel-v0.4",
         faults="orders,changes",
@@ -115,7 +117,7 @@ GRAPH_MUTATIONS = {
         faults="none",
     ),
     "stable is not made whole before its requests come back": Mutation(
-        draining,
+        observe_abort,
         "graphs_with_full_stable",
         lambda _real: lambda _kind, _history, state: state.graphs,
         "each component has enough ready replicas for its traffic weight",
@@ -124,9 +126,9 @@ GRAPH_MUTATIONS = {
         seed=5,
     ),
     "nobody waits for requests that are in flight": Mutation(
-        draining,
-        "start_wait",
-        lambda _real: lambda _inputs, draft: draft,
+        builder,
+        "write_abort",
+        lambda real: lambda state, value: real(state, replace(value, since=None)),
         "a graph keeps the replicas that its traffic needs",
         policy="new-graph",
         faults="changes,orders",
