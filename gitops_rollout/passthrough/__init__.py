@@ -20,4 +20,6 @@ The rest finds out how a rollout and the other objects affect each other:
 - Deferred edits: `edits` finds the edits that must wait for a new revision.
 - Hand-over from Flux or Argo CD: `sync_review` reviews the old owners, and `post_build` carries Flux's
   variables over.
+
+`sops_secrets` reads which Secrets a SopsSecret produces, also if their names are encrypted.
 """

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain
 
-from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.json_values import Object, mapping, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.registry import workload_ref
@@ -23,6 +23,7 @@ from gitops_rollout.passthrough.display_names import object_name
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref, grants_for, read_links, ref
 from gitops_rollout.passthrough.replacement import accepted_requests
+from gitops_rollout.passthrough.sops_secrets import list_entries, mask
 from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.traffic.neighbours import Neighbours
@@ -232,7 +233,23 @@ class _Search:
         )
 
     def _providers(self, *refs: Ref) -> list[ObjectKey]:
-        return self._preferred([key for wanted in refs for key in self.index.providers[wanted]])
+        """Return the objects that provide these, or else the SopsSecrets whose encrypted names may."""
+        providers = self.index.providers
+        certain = self._preferred([key for wanted in refs for key in providers[wanted]])
+        masked = (wanted._replace(name=mask(wanted.name)) for wanted in refs if wanted.kind == "Secret")
+        return certain or [key for wanted in masked for key in self._possible_providers(wanted)]
+
+    def _possible_providers(self, masked: Ref) -> Iterator[ObjectKey]:
+        """Skip a leaving SopsSecret whose ciphertexts of names are all in the source, as after a revert."""
+        index = self.index
+        names = {
+            key: {text(entry.get("name")) for entry in list_entries(index.objects[key])}
+            for key in index.providers[masked]
+        }
+        staying = {name for key in names if key not in index.leaving for name in names[key]}
+        for key, own_names in names.items():
+            if key not in self.ignored and not (key in index.leaving and own_names <= staying):
+                yield key
 
     def _preferred(self, candidates: Sequence[ObjectKey]) -> list[ObjectKey]:
         """Drop each leaving candidate whose role a candidate in the source fills."""

@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.observation.pod_labels import PodLabels, template_labels
-from gitops_rollout.kinds.revision.references import find_references, produced_object
+from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.kinds.values import without
+from gitops_rollout.passthrough.sops_secrets import list_products
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.parsed_source import ObjectKey
 
@@ -327,8 +328,7 @@ def _request_selector(kind: str, spec: Object) -> Object | None:
 
 def _provided(key: ObjectKey, manifest: Object) -> Iterator[Ref]:
     """Yield the objects that this one creates or completes, and the grants of a ReferenceGrant."""
-    kind, name = produced_object(manifest)
-    yield ref(kind, key.namespace, name)
+    yield from (ref(kind, key.namespace, name) for kind, name in list_products(manifest))
     if key.kind in _CREATES:
         kind, path = _CREATES[key.kind]
         yield ref(kind, key.namespace, text(at(manifest, *path)))

@@ -25,6 +25,12 @@ def is_ciphertext(value: Json) -> bool:
     return isinstance(value, str) and _CIPHERTEXT.fullmatch(value) is not None
 
 
+def plaintext_length(ciphertext: str) -> int:
+    """Return the size in bytes of an encrypted value. AES-GCM does not pad, and `data` is in base64."""
+    data = ciphertext.partition("data:")[2].partition(",")[0]
+    return len(data.rstrip("=")) * 3 // 4
+
+
 def is_encrypted(manifest: Object) -> bool:
     """Return whether a document has the block with which SOPS decrypts it."""
     return bool(text(at(manifest, "sops", "mac")))

@@ -16,6 +16,7 @@ from gitops_rollout.passthrough.edits.pods import Need, Transition
 from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE, list_used_subsets
 from gitops_rollout.passthrough.pod_selectors import _MESH_ACCESS_KINDS
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.passthrough.sops_secrets import SOPS_KIND
 from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey
@@ -26,6 +27,7 @@ WATCHED_KINDS = frozenset(
         *("Service", "InferencePool", "NetworkPolicy", "CiliumNetworkPolicy", DESTINATION_RULE),
         *_MESH_ACCESS_KINDS,
         *keys.KEY_PATHS,
+        SOPS_KIND,
         *AUTOSCALER_KINDS,
     }
 )
@@ -103,6 +105,8 @@ class EditFinder:
         if key.kind in keys.KEY_PATHS:
             kept = (each.value for each in self.recorded if key_of_kept(key.namespace, each) == key)
             yield from keys.find_key_needs(transition, *edit, sequence(next(kept, None)))
+        elif key.kind == SOPS_KIND:
+            yield from keys.find_sops_secret_needs(transition, *edit)
         elif is_encrypted(edit.after) or key.kind in AUTOSCALER_KINDS:
             return
         elif (key.group, key.kind) == ("", "Service"):

@@ -4,8 +4,9 @@ import json
 from collections.abc import Collection, Iterator, Mapping
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
-from gitops_rollout.kinds.revision.references import produced_object
+from gitops_rollout.kinds.revision.references import find_references, produced_object
 from gitops_rollout.passthrough.edits.pods import Need, Transition
+from gitops_rollout.passthrough.sops_secrets import list_entries, list_successors, may_be_same, read_name
 from gitops_rollout.rollout.state.kept_fields import Keeping
 from gitops_rollout.semantics.environment_variables import VARIABLE
 from gitops_rollout.semantics.paths import find_fields
@@ -22,6 +23,8 @@ _REFERENCE_FIELDS = {
     "Secret": ("secretKeyRef", "secretRef", "secret"),
 }
 _ALL_KEYS = "*"
+ENTRY_NAMES = "secretTemplates"
+"""The kept field that lists Secrets which an edit of a SopsSecret may have renamed."""
 
 
 def find_key_needs(
@@ -35,6 +38,42 @@ def find_key_needs(
         old.update(_list_renamed_keys(before, after, kept))
     if keys := list_removed_keys(before, after) & (old - new):
         yield Need("data", Keeping.KEYS if _can_copy(before, after) else Keeping.ENCRYPTED, [*sorted(keys)])
+
+
+def find_sops_secret_needs(transition: Transition, before: Object, after: Object) -> Iterator[Need]:
+    """Judge the entries of a SopsSecret that may remain. `former_products` keeps those that are gone.
+
+    A new ciphertext of a name counts as a rename only if the new revision stops using a Secret that it may
+    stand for. So a rotation alone is never held.
+    """
+    old = {name for kind, name in find_references(transition.old.spec) if kind == "Secret"}
+    new = {name for kind, name in find_references(transition.new.spec) if kind == "Secret"}
+    names: set[str] = set()
+    keys: set[str] = set()
+    for entry in list_entries(before):
+        successors = list_successors(entry, before, after)
+        for name in old if successors else ():
+            if not may_be_same(name, read_name(entry)):
+                continue
+            if name not in new and all(
+                other.get("name") not in (name, entry["name"]) for other in successors
+            ):
+                names.add(name)
+            for need in find_key_needs(
+                transition, _as_secret(name, [entry]), _as_secret(name, successors), ()
+            ):
+                keys.update(map(text, sequence(need.value)))
+    if names:
+        yield Need(ENTRY_NAMES, Keeping.ENCRYPTED, [*sorted(names)])
+    elif keys:
+        yield Need("data", Keeping.ENCRYPTED, [*sorted(keys)])
+
+
+def _as_secret(name: str, entries: list[Object]) -> Object:
+    data: Object = {}
+    for entry in entries:
+        data = {**data, **mapping(entry.get("data")), **mapping(entry.get("stringData"))}
+    return {"kind": "Secret", "metadata": {"name": name}, "data": data}
 
 
 def _list_renamed_keys(before: Object, after: Object, kept: Collection[Json]) -> Iterator[str]:

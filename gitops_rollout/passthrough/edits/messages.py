@@ -5,6 +5,7 @@ from gitops_rollout.api.json_values import sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.passthrough.edits.finder import key_of_kept
+from gitops_rollout.passthrough.edits.keys import ENTRY_NAMES
 from gitops_rollout.passthrough.selectors import SELECTS_NEW_PODS_ONLY
 from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
 from gitops_rollout.source.parsed_source import Source
@@ -39,6 +40,11 @@ def _describe_kept(kept: KeptField) -> str:
             f"{kept.title} {cause}, so it keeps {limits.own.minimum} to {limits.own.maximum} replicas while "
             f"it scales {kept.revision}. A later edit of the limits changes these {effect}"
         )
+    if kept.field == ENTRY_NAMES:
+        return (
+            f"{kept.title} {_describe_conflict(kept)}, so that edit waits until the rollout has ended. "
+            f"To publish it sooner: {_describe_safe_order(kept)}"
+        )
     if kept.keeping is Keeping.KEYS:
         remote = ". Keep its remote value too, or the whole Secret stops refreshing"
         return (
@@ -56,6 +62,11 @@ def _describe_kept(kept: KeptField) -> str:
 
 
 def _describe_conflict(kept: KeptField) -> str:
+    if kept.field == ENTRY_NAMES:
+        names = first_few([*map(str, sequence(kept.value))])
+        return (
+            f"has a new encrypted name, and may lose Secret {names}, which the running pods need to restart"
+        )
     if kept.keeping is Keeping.ENCRYPTED:
         return (
             f"loses {_name_keys(kept)}, without which the running pods cannot restart, and cannot be merged"
@@ -64,6 +75,11 @@ def _describe_conflict(kept: KeptField) -> str:
 
 
 def _describe_safe_order(kept: KeptField) -> str:
+    if kept.field == ENTRY_NAMES:
+        return (
+            "Restore the file, and add any new Secret with `sops edit` or in another SopsSecret. "
+            "Remove the old one after the rollout"
+        )
     if kept.keeping is Keeping.ENCRYPTED:
         return "Keep the old key beside the new one, and remove it after the rollout"
     if kept.kind != "Service":

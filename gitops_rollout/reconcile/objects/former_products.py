@@ -8,16 +8,23 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object, with_at
+from gitops_rollout.api.json_values import Object, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_object
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.passthrough.edits.messages import EDIT_DEFERRED
-from gitops_rollout.passthrough.references import ref
-from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.passthrough.sops_secrets import (
+    SOPS_KIND,
+    entries_path,
+    list_entries,
+    list_products,
+    list_successors,
+    mask,
+    may_be_same,
+)
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
-from gitops_rollout.reconcile.objects.still_needed import NeedsAfterPass, read_needs
+from gitops_rollout.reconcile.objects.still_needed import RENAMING_KINDS, NeedsAfterPass, read_needs
 from gitops_rollout.reconcile.snapshot import Snapshot
 
 _MAX_STEM = 54
@@ -28,20 +35,28 @@ def keep_former_products(
 ) -> tuple[PassThrough, list[Problem]]:
     desired = dict(passthrough.desired)
     warnings = []
-    for wanted, published in _list_redirected(passthrough):
-        product = produced_object(published)
-        others = (
-            produced_object(read_object(other.raw))
+    for wanted, former in _list_dropped(passthrough):
+        ((kind, product),) = list_products(former)
+        needed = _list_needed(snapshot, needs, wanted.namespace, (kind, product))
+        provided = {
+            found
             for other in desired[wanted.folder]
-            if other.kind in PRODUCT_NAMES or other.name == product[1]
-        )
-        if product in others or not _is_needed(snapshot, needs, wanted.namespace, product):
+            if other.kind in RENAMING_KINDS or other.name in needed
+            for found in list_products(read_object(other.raw))
+        }
+        # Another encrypted name of the same length is no proof that the Secret is still produced.
+        missing = sorted(name for name in needed if name == mask(name) or (kind, name) not in provided)
+        if not missing:
             continue
-        name = f"{wanted.name[:_MAX_STEM].rstrip('.-')}-{hashlib.sha256(product[1].encode()).hexdigest()[:8]}"
-        copy = with_at(with_at(published, ("metadata", "name"), name), PRODUCT_NAMES[wanted.kind], product[1])
+        written = text(list_entries(former)[0].get("name")) if wanted.kind == SOPS_KIND else product
+        name = f"{wanted.name[:_MAX_STEM].rstrip('.-')}-{hashlib.sha256(written.encode()).hexdigest()[:8]}"
+        copy = with_at(former, ("metadata", "name"), name)
         desired[wanted.folder] += (replace(wanted, name=name, raw=emit(copy).encode()),)
+        secret = f"{kind} {product}"
+        if product == mask(product):
+            secret = f"a Secret whose encrypted name may be {' or '.join(missing)}"
         message = (
-            f"{wanted.kind} {wanted.name} no longer produces {product[0]} {product[1]}, which a revision "
+            f"{wanted.kind} {wanted.name} no longer produces {secret}, which a revision "
             f"needs. Its copy {name} does, while that revision runs or is in the rollback window"
         )
         file = snapshot.output.path(wanted.folder, wanted.filename)
@@ -49,27 +64,35 @@ def keep_former_products(
     return replace(passthrough, desired=desired), warnings
 
 
-def _list_redirected(passthrough: PassThrough) -> Iterator[tuple[PassThroughObject, Object]]:
+def _list_dropped(passthrough: PassThrough) -> Iterator[tuple[PassThroughObject, Object]]:
+    """Yield each edited producer, with a published version that produces only one Secret that it dropped."""
     for folder, listing in passthrough.listings.items():
         for wanted in passthrough.desired.get(folder, ()):
-            raw = listing.files.get(wanted.filename) if wanted.kind in PRODUCT_NAMES else None
+            raw = listing.files.get(wanted.filename) if wanted.kind in RENAMING_KINDS else None
             published = read_object(raw) if raw and raw != wanted.raw else {}
-            if published and produced_object(published) != produced_object(read_object(wanted.raw)):
-                yield wanted, published
+            if not published:
+                continue
+            written = read_object(wanted.raw)
+            if wanted.kind == SOPS_KIND:
+                # The operator ignores the MAC, and a value's encryption does not depend on its list index.
+                for entry in list_entries(published):
+                    if not list_successors(entry, published, written):
+                        yield wanted, with_at(published, entries_path(published), [entry])
+            elif (product := produced_object(published)) != produced_object(written):
+                yield wanted, with_at(published, PRODUCT_NAMES[wanted.kind], product[1])
 
 
-def _is_needed(
+def _list_needed(
     snapshot: Snapshot, after_pass: NeedsAfterPass, namespace: str, product: tuple[str, str]
-) -> bool:
-    """A workload whose references cannot be read may need it."""
+) -> set[str]:
+    """Return the names by which workloads may refer to it. One whose references cannot be read may too."""
     pipeline = snapshot.desired_state.pipeline.name
+    references: set[tuple[str, str]] = set()
     for key in (key for key in snapshot.workload_kinds if key.namespace == namespace):
         needs = after_pass[key] if key in after_pass else read_needs(snapshot, key, pipeline)
         if isinstance(needs, Problem):
-            return True
-        if isinstance(needs, WorkloadNeeds) and (
-            any(product in names for names in needs.references_by_revision.values())
-            or ref(product[0], namespace, product[1]) in needs.uses
-        ):
-            return True
-    return False
+            references.add(product)
+        elif needs is not None:
+            references.update(*needs.references_by_revision.values())
+            references.update((used.kind, used.name) for used in needs.uses if used.namespace == namespace)
+    return {name for kind, name in references if kind == product[0] and may_be_same(name, product[1])}

@@ -26,12 +26,13 @@ from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_kind, produced_object
+from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_kind
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.deletion_confirmations import entry_names
 from gitops_rollout.passthrough.dependencies import Dependencies
 from gitops_rollout.passthrough.references import called_services
+from gitops_rollout.passthrough.sops_secrets import SOPS_KIND, list_products, mask
 from gitops_rollout.passthrough.workload_needs import (
     WorkloadNeeds,
     summarize_needs,
@@ -48,6 +49,8 @@ from gitops_rollout.source.parsed_source import ObjectKey
 
 _BUILT_IN_OBJECTS = ("kube-root-ca.crt",)
 """Objects that Kubernetes creates in every namespace."""
+RENAMING_KINDS = frozenset({*PRODUCT_NAMES, SOPS_KIND})
+"""The kinds whose Secrets can have other names than their own."""
 
 NeedsAfterPass = Mapping[WorkloadKey, WorkloadNeeds | None]
 """The references of each workload that this pass changes; None if the pass removes the workload."""
@@ -194,7 +197,8 @@ def warn_of_missing_objects(snapshot: Snapshot, needs_after_pass: NeedsAfterPass
         missing = sorted(
             (kind, name)
             for kind, name in needs.references_by_revision[needs.target_revision]
-            if kind in kinds_in(key.namespace) and (kind, name) not in published_in(key.namespace)
+            if kind in kinds_in(key.namespace)
+            and published_in(key.namespace).isdisjoint({(kind, name), (kind, mask(name))})
         )
         names = [f"{kind} {name}" for kind, name in missing if name not in _BUILT_IN_OBJECTS]
         if names:
@@ -210,14 +214,14 @@ def _published_names(snapshot: Snapshot, folder: str) -> Iterator[tuple[str, str
     """Yield the (kind, name) by which pods refer to each object that is or will be published in a folder."""
     listing, desired = snapshot.passthrough.listings.get(folder), snapshot.passthrough.desired.get(folder, ())
     for wanted in desired:
-        renames = wanted.kind in PRODUCT_NAMES  # parsing is slow
-        yield (
-            produced_object(read_object(wanted.raw)) if renames else (produced_kind(wanted.kind), wanted.name)
-        )
+        if wanted.kind in RENAMING_KINDS:  # parsing is slow
+            yield from list_products(read_object(wanted.raw))
+        else:
+            yield produced_kind(wanted.kind), wanted.name
     if listing is not None:
         published = {listing.files[name] for name in listing.generated_names & listing.files.keys()}
         for raw in published.difference(wanted.raw for wanted in desired):
-            yield produced_object(read_object(raw))
+            yield from list_products(read_object(raw))
 
 
 def read_needs(snapshot: Snapshot, key: WorkloadKey, pipeline_name: str) -> WorkloadNeeds | Problem | None:

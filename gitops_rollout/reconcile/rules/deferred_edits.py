@@ -15,6 +15,7 @@ from gitops_rollout.kinds.replica_size import measure_replicas
 from gitops_rollout.kinds.revision.references import rename_config_maps
 from gitops_rollout.passthrough.edits import messages
 from gitops_rollout.passthrough.edits.finder import Edit, EditFinder, can_switch, key_of_kept
+from gitops_rollout.passthrough.edits.keys import ENTRY_NAMES
 from gitops_rollout.passthrough.edits.limits import find_kept_limits
 from gitops_rollout.passthrough.edits.pods import Pods, Transition
 from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE
@@ -69,6 +70,8 @@ def _holds_rollout(state: State, kept: KeptField) -> bool:
     is_due = state.offered and kept.revision == state.stable and not awaits_route
     if kept.keeping is Keeping.EXCLUSIVE and not is_due:
         return False
+    if kept.field == ENTRY_NAMES and state.candidate and state.offered in (None, state.candidate):
+        return False  # it may be a mere rotation, which the end of the rollout releases
     is_followed = any(service.name == kept.name for service in state.followed_services)
     return not can_switch(
         kept, state.accepted.parsed_policy, has_route=state.has_route, is_followed=is_followed
@@ -198,6 +201,8 @@ class _FieldFinder:
 
     def _is_needed(self, kept: KeptField) -> bool:
         state = self.plan.state
+        if kept.field == ENTRY_NAMES:
+            return kept.revision == state.stable
         if kept.keeping is Keeping.ENCRYPTED:  # it would hold every later edit of the file
             return kept.revision == state.stable and not self._is_in_source(state.candidate or "")
         if (kept.kind, kept.field) != ("Service", "selector"):

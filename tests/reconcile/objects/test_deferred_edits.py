@@ -1,6 +1,7 @@
 """An edit that would cut off the serving pods rolls out with its revision. Any other goes out at once."""
 
 import json
+from base64 import b64encode
 
 import pytest
 import yaml
@@ -405,18 +406,120 @@ def test_secret_outlives_the_edit_that_renames_it_until_no_revision_needs_it(wor
     assert (set(selected(world, "chat")), list_produced(world)) == ({"3"}, ["third"])
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the names in a SopsSecret are not read")
-def test_secret_outlives_the_edit_of_a_sops_secret_that_renames_it(world):
-    def rename(name, tag):
-        templates = [{"name": name, "stringData": {"token": "ENC[AES256_GCM,data:YQ==,type:str]"}}]
-        secret = thing("isindir.github.com/v1alpha3", "SopsSecret", spec={"secretTemplates": templates})
-        reference = "key: token\n                  name: "
-        return {"secret": secret, "chat": chat(tag).replace(f"{reference}chat", reference + name)}
+def encrypt(value, run=0):
+    """Return a ciphertext with the value's length, as SOPS does. Each run of `sops encrypt` gives another."""
+    data, iv = (b64encode(part.encode()).decode() for part in (value, str(run)))
+    return f"ENC[AES256_GCM,data:{data},iv:{iv},tag:YQ==,type:str]"
 
-    start(world, **rename("first", 1))
-    commit(world, **rename("second", 2))
+
+def sops_secret(*names, keys=("token",), value="a", field="secretTemplates"):
+    entries = [{"name": name, "stringData": dict.fromkeys(keys, encrypt(value))} for name in names]
+    sops = {"mac": encrypt(value), "version": "3.9.0"}
+    return thing("isindir.github.com/v1alpha3", "SopsSecret", spec={field: entries}, sops=sops)
+
+
+def reading(name, tag):
+    reference = "key: token\n                  name: "
+    return chat(tag).replace(f"{reference}chat", reference + name)
+
+
+def list_sops_names(world, field="secretTemplates"):
     published = (yaml.safe_load(world.read(path)) for path in world.tree() if "/_others/sopssecret" in path)
-    assert "first" in [entry["name"] for value in published for entry in value["spec"]["secretTemplates"]]
+    return sorted(entry["name"] for value in published for entry in value["spec"][field])
+
+
+NO_WINDOW = rollout(SERVING, "Service/chat", rollbackWindow=0)
+
+
+@pytest.mark.parametrize("write", [str, encrypt], ids=["plain", "encrypted"])
+def test_secret_outlives_the_edit_of_a_sops_secret_that_renames_it(world, write):
+    def rename(name, tag):
+        return {"secret": sops_secret(write(name), write("unrelated")), "chat": reading(name, tag)}
+
+    start(world, **rename("first", 1), policy=NO_WINDOW)
+    found = codes(commit(world, **rename("second", 2)))
+    assert (DEFERRED in found, "NAMES_ABSENT" in found) == (True, False)
+    world.merge()
+    world.poll(Command.ABORT)
+    world.settle()
+    assert list_sops_names(world) == sorted(map(write, ["first", "second", "unrelated"]))
+
+    commit(world, **rename("seventh", 3))
+    merge_until(world, None, "chat")
+    assert set(selected(world, "chat")) == {"3"}
+    assert list_sops_names(world) == sorted(map(write, ["seventh", "unrelated"]))
+
+
+def test_revert_of_an_encrypted_name_removes_the_copy_that_would_block_rotations(world):
+    original = {"chat": reading("first", 1), "secret": sops_secret(encrypt("first"))}
+    start(world, **original)
+    commit(world, chat=reading("second", 2), secret=sops_secret(encrypt("second")))
+    assert len(list_sops_names(world)) == 2
+    commit(world, **original)
+    world.settle()
+    assert list_sops_names(world) == [encrypt("first")]
+
+
+@pytest.mark.parametrize("field", ["secretTemplates", "secret_templates"])
+def test_sops_secret_keeps_only_the_entries_that_unchanged_pods_need(world, field):
+    start(world, secret=sops_secret("chat", "revoked", field=field))
+    commit(world, secret=sops_secret("next", field=field))
+    world.settle()
+    assert list_sops_names(world, field) == ["chat", "next"]
+    commit(world, secret=sops_secret("chat", field=field))
+    assert list_sops_names(world, field) == ["chat"]
+
+
+@pytest.mark.parametrize("write", [str, encrypt], ids=["plain", "encrypted"])
+def test_removed_sops_secret_stays_while_a_revision_needs_its_secret(world, write):
+    start(world, chat=reading("first", 1), secret=sops_secret(write("first")), policy=NO_WINDOW)
+    renamed = sops_secret(write("second")).replace("name: chat", "name: other")
+    commit(world, chat=reading("second", 2), secret=renamed)
+    assert list_sops_names(world) == sorted(map(write, ["first", "second"]))
+    merge_until(world, None, "chat")
+    assert list_sops_names(world) == [write("second")]
+
+
+def test_encrypted_name_of_the_same_length_holds_until_both_entries_are_written(world):
+    old, new = encrypt("key-1"), encrypt("key-2")
+    start(world, chat=reading("key-1", 1), secret=sops_secret(old))
+    assert HELD in codes(commit(world, chat=reading("key-2", 2), secret=sops_secret(new)))
+    world.settle()
+    assert (list_sops_names(world), world.gates()) == ([old], [])
+    commit(world, secret=sops_secret(old, new))
+    assert (list_sops_names(world), open_step(world)) == ([old, new], "50pct")
+
+
+@pytest.mark.parametrize("tag", [1, 2], ids=["alone", "with-new-pods"])
+@pytest.mark.parametrize("name", ["chat", encrypt("chat")], ids=["plain", "encrypted"])
+def test_sops_secret_that_is_encrypted_again_goes_out_at_once(world, name, tag):
+    start(world, secret=sops_secret(name))
+    rotated = sops_secret(encrypt("chat", run=1), value="b")
+    assert {HELD, DEFERRED}.isdisjoint(codes(commit(world, chat=chat(tag), secret=rotated)))
+    assert (is_published(world, rotated), len(list_sops_names(world))) == (True, 1)
+
+
+def test_possible_rename_in_mid_rollout_waits_for_its_end_and_does_not_hold_it(world):
+    before = sops_secret(encrypt("key-1"), encrypt("key-2"))
+    start(world, chat=reading("key-1", 1), secret=before)
+    commit(world, chat=reading("key-2", 2))
+    world.merge()
+    world.settle()
+    rotated = sops_secret(encrypt("key-1", run=1), encrypt("key-2", run=1), value="b")
+    assert DEFERRED in codes(commit(world, secret=rotated))
+    assert is_published(world, before)
+    merge_until(world, None, "chat")
+    assert (set(selected(world, "chat")), is_published(world, rotated)) == ({"2"}, True)
+
+
+@pytest.mark.parametrize("name", ["chat", encrypt("chat")], ids=["plain", "encrypted"])
+def test_renamed_key_of_a_sops_secret_holds_until_both_keys_are_written(world, name):
+    start(world, secret=sops_secret(name))
+    assert HELD in codes(commit(world, chat=chat(2, key="new"), secret=sops_secret(name, keys=["new"])))
+    assert (is_published(world, sops_secret(name)), world.gates()) == (True, [])
+    both = sops_secret(name, keys=["token", "new"])
+    commit(world, secret=both)
+    assert (is_published(world, both), open_step(world)) == (True, "50pct")
 
 
 @pytest.mark.parametrize("write", [sealed, external])
