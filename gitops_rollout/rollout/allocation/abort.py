@@ -11,8 +11,9 @@ never depends on an approval. A deadline stands in for missing knowledge, and do
 cluster shows.
 
 The strategy does two things by itself. It moves a shared object's partition, when `Step.partition` says so.
-And at `STOPPING` it stops the candidate's pods. Components that others depend on, such as prefill, stop after
-a second drain. The gate `complete` then ends the abort.
+And it stops the candidate's pods in the commit that reaches `STOPPING`, although the move keeps their count.
+Components that others depend on, such as prefill, stop after a second drain. The gate `complete` then ends
+the abort.
 """
 
 from dataclasses import dataclass, replace
@@ -114,6 +115,7 @@ def _begin(step: Step, seen: Evidence, now: datetime) -> Step:
     waiting = _start_wait(step, Stage.RESTORING, now)
     if not stable.needs_replicas and not seen.setup.has_own_objects:
         return replace(waiting, partition=Partition.PROTECT)
+    # The candidate shrinks only in a later commit, when this weight is in effect.
     weight = 100 if stable.was_down else next_move(seen.allocation, seen.goal).weight
     if not weight and not stable.is_unbound:
         return _lower_weight(step, 0, seen, now)
@@ -141,7 +143,7 @@ def _follow_ready_replicas(step: Step, seen: Evidence, now: datetime) -> Step:
     move = next_move(seen.allocation, seen.goal)
     is_last = not move.weight or not seen.setup.has_own_objects
     if stable.is_ready and is_last and seen.setup.proves_gates:
-        return step  # the gate `stable-traffic` is proven
+        return step  # the rest is left to the gate `stable-traffic`, which the cluster proves
     if seen.setup.extends_deadline and stable.is_observed and not stable.is_ready:
         step = _with_deadline(replace(step, abort=replace(step.abort, awaits_pods=True)), seen)
     if move.action is Action.LOWER_WEIGHT:
@@ -152,7 +154,7 @@ def _follow_ready_replicas(step: Step, seen: Evidence, now: datetime) -> Step:
 
 
 def _wait_for_stable(step: Step, seen: Evidence, now: datetime) -> Step:
-    """Move the rest at the deadline, or if the candidate fails, but not to a stable that cannot serve."""
+    """Move the rest at the deadline, or if the candidate loses pods, but not to a stable that cannot serve."""
     stable = seen.stable
     is_late = _is_overdue(step, seen, now)
     waiting = replace(step, partition=Partition.CONTINUE_RETURN)
@@ -160,15 +162,15 @@ def _wait_for_stable(step: Step, seen: Evidence, now: datetime) -> Step:
         return _start_wait(waiting, Stage.RESTORING, now) if is_late else step.remark(Remark.MAY_BE_LOADING)
     if stable.cannot_serve and seen.candidate.is_needed:  # a bad candidate is better than no backend at all
         return waiting.remark(Remark.STABLE_CANNOT_SERVE) if is_late else waiting
-    if _has_candidate_failed(seen, step.move.weight) and not stable.is_unbound:
+    if _is_candidate_too_small(seen, step.move.weight) and not stable.is_unbound:
         return return_all_traffic(step, seen, now).remark(Remark.CANDIDATE_SHORT)
     if not is_late or stable.awaits_binding:  # the binding comes first, and restarts the wait
         return waiting
     return return_all_traffic(step, seen, now).remark(Remark.ROLLBACK_DEADLINE)
 
 
-def _has_candidate_failed(seen: Evidence, weight: int) -> bool:
-    """Return whether all traffic would load stable no more than its weight loads a shrunken candidate."""
+def _is_candidate_too_small(seen: Evidence, weight: int) -> bool:
+    """Return whether it has lost so many replicas that stable would be no more loaded with all traffic."""
     candidate, stable = seen.candidate.capacity, seen.stable.capacity
     can_take_over = candidate is None or stable is None or 100 * candidate <= weight * stable
     return seen.candidate.blocks_return or (seen.candidate.is_short and can_take_over)

@@ -14,8 +14,8 @@ from gitops_rollout.rollout.state.time_limits import TimeLimits
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StableFacts:
     needs_replicas: bool = False
-    """Whether it has too few for all traffic. In a shared object, half of them are enough unless the cause is
-    routine, and it cannot wait for more if only one replica of the candidate is ready."""
+    """At `RECORDED` only: whether it has too few for all traffic. In a shared object, half are enough unless
+    the cause is routine, and it cannot wait for more if only one replica of the candidate is ready."""
     cannot_regrow: bool = False
     """Whether it has replicas but no room for more, and neither a route nor a cluster allows for rounds."""
     is_published_empty: bool = False
@@ -102,6 +102,7 @@ class Setup:
 class Evidence:
     setup: Setup
     allocation: Allocation
+    """Stable's `ready` has only the replicas that are known to stay, so it may be less than `stable` shows."""
     goal: Goal
     moved_at: datetime
     """When the rollout last moved."""

@@ -73,7 +73,7 @@ class Abort:
     """Whether it is or was at `RESTORING`."""
 
     def with_deadline(self, limits: TimeLimits, moved_at: datetime) -> "Abort":
-        """Set the deadline of the current wait. `moved_at` is when the rollout last moved."""
+        """Set the deadline of the current wait. `moved_at` is the rollout's last move, such as a new wait."""
         if self.since is None or self.unsynced_at is not None or self.waits_without_deadline:
             deadline = None
         elif self.awaits_pods:

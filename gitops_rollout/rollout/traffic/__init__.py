@@ -1,7 +1,7 @@
 """Decide when traffic moves between stable and the candidate. `allocation` decides how much.
 
 `routing` reads the route and a shared object's replicas, and `route_gates` builds the gates that move
-traffic. `draining` removes traffic from an abandoned candidate, and `pool_lifecycle` creates and retires
+traffic. `draining` publishes the steps of an abort, and `pool_lifecycle` creates and retires
 pools, the backends of the revisions. The top-level `traffic` package renders the resulting objects.
 
 - Routes: `route_kinds` has one class for each kind of route; start there. `route_edits` and `model_servers`
@@ -11,6 +11,7 @@ pools, the backends of the revisions. The top-level `traffic` package renders th
   frontends before its workers.
 - A full cluster: `rounds` tracks replicas that stop before their successors start, and `step_back` shrinks a
   postponed rollout.
-- Aborts: `stable_capacity` restores stable in place, and `lost_workers` those that a Dynamo planner
-  removed. `broken_replicas` lets the candidate's replicas that do not serve go first.
+- Aborts: `observe_abort` collects the evidence. `stable_capacity` restores stable in place, and
+  `lost_workers` the workers that a Dynamo planner removed. `broken_replicas` lets the candidate's replicas
+  that do not serve go first.
 """

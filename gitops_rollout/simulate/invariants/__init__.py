@@ -8,5 +8,5 @@ time and the commits that a rollout may take without progress.
 
 `capacity_checks` covers GPUs and the pace of an abort, `shortfall` missing capacity, and `unattended_checks`
 the commits made without a merge. `excuses` lists the events that suspend an invariant, and `coverage` counts
-how often each was judged.
+how often each was judged. `replica_sizes` compares replicas of different sizes.
 """
