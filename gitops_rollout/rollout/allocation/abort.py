@@ -154,7 +154,7 @@ def _follow_ready_replicas(step: Step, seen: Evidence, now: datetime) -> Step:
 
 
 def _wait_for_stable(step: Step, seen: Evidence, now: datetime) -> Step:
-    """Move the rest at the deadline, or if the candidate loses pods, but not to a stable that cannot serve."""
+    """Move the rest at the deadline, or if the candidate loses pods, unless stable cannot serve."""
     stable = seen.stable
     is_late = _is_overdue(step, seen, now)
     waiting = replace(step, partition=Partition.CONTINUE_RETURN)

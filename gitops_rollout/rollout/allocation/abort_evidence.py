@@ -102,7 +102,7 @@ class Setup:
 class Evidence:
     setup: Setup
     allocation: Allocation
-    """Stable's `ready` has only the replicas that are known to stay, so it may be less than `stable` shows."""
+    """Stable's `ready` has only the replicas that are known to stay, unlike the facts below."""
     goal: Goal
     moved_at: datetime
     """When the rollout last moved."""

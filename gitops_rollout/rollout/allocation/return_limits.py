@@ -8,7 +8,7 @@ from fractions import Fraction
 from math import floor
 
 from gitops_rollout.rollout.allocation.limits import count_surge
-from gitops_rollout.rollout.allocation.model import Allocation, Counts, Goal, Room
+from gitops_rollout.rollout.allocation.model import Allocation, Counts, Division, Goal, Room
 
 
 def weight_beyond_stable(now: Allocation, goal: Goal) -> int:
@@ -33,7 +33,14 @@ def candidate_need(now: Allocation, goal: Goal) -> dict[str, int]:
     """Return the replicas that the candidate keeps: those of the goal, or else those for its weight."""
     if goal.replicas:
         return {name: min(count, goal.replicas[name]) for name, count in now.candidate.published.items()}
-    return _replicas_for(now, _serving_targets(now, goal))
+    targets = _serving_targets(now, goal)
+    replicas = _replicas_for(now, targets)
+    entry = now.route.entry
+    if now.route.division is not Division.PODS or not replicas.get(entry) or _must_make_room(now, goal):
+        return replicas
+    # A Service ignores the weight. One frontend beside one of stable's keeps half of the requests.
+    share = 100 * replicas[entry] // (replicas[entry] + now.stable.wanted.get(entry, 0))
+    return _replicas_for(now.at_weight(max(now.route.weight, share)), targets) | {entry: replicas[entry]}
 
 
 def restored_stable(now: Allocation, goal: Goal) -> dict[str, int]:
@@ -97,6 +104,9 @@ def _serving_targets(now: Allocation, goal: Goal) -> dict[str, int]:
             usable[name] = min(usable.get(name, count), count - 1)
         if not is_stable_up:  # the scheduler may have given all room to one kind of worker
             ready = dict.fromkeys(ready, 0)
+    elif now.stable.is_down and budget.room is not Room.FULL:
+        # The candidate has all the work, and its loading replicas began before stable's new ones.
+        usable = dict(now.candidate.published)
     for name in targets.keys() & usable.keys() & ready.keys():
         targets[name] = max(1, min(targets[name], ready[name] + now.sizes(name).to_stable(usable[name])))
     return targets

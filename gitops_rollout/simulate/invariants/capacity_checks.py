@@ -68,13 +68,22 @@ def _ready_stable_has_traffic(world: World, state: State) -> str:
     # The last of the traffic moves by a gate, which waits for `timeouts.settle`.
     settle = timedelta(seconds=state.accepted.parsed_policy.timeouts.settle)
     is_settling = capacity >= 1 and world.now <= parse_timestamp(state.since.changed) + settle
-    if _is_stable_registering(world, state):
+    if _is_stable_registering(world, state) or (capacity < 1 and _has_least_share(world, state)):
         return ""
     if not share or is_settling or share * 100 <= ceil(100 * (1 - capacity)):
         return ""
     return (
         f"{state.candidate} keeps {format_share(share)}, although stable can carry {format_share(capacity)}"
     )
+
+
+def _has_least_share(world: World, state: State) -> bool:
+    """Return whether a Service selects one pod of the candidate, so that its share can only fall to 0."""
+    route = state.routed.route if state.routed is not None else None
+    if route is None or not route.services:
+        return False
+    serving = world.snapshot.serving_counts.get(state.candidate or "", {})
+    return len(serving) > 1 and serving.get(route.component, ReplicaCount()).ready == 1
 
 
 def _is_stable_registering(world: World, state: State) -> bool:

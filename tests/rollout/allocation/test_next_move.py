@@ -117,7 +117,12 @@ CASES = {
         ABORT,
         (Action.LOWER_WEIGHT, 33, 4, 2),
     ),
-    "a newer commit does not": (
+    "while stable is down, the candidate keeps a replica that is loading": (
+        allocation(side(3, 3, 0), side(3, 2, 1), 100, **NO_SURGE),
+        ABORT,
+        (Action.WAIT, 100, 3, 2),
+    ),
+    "a newer commit gives up no replica on a full cluster": (
         allocation(side(4, 4, 2), side(4, 2), 50, room=Room.FULL),
         replace(ABORT, is_urgent=False),
         (Action.WAIT, 50, 4, 2),
