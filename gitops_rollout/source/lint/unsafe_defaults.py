@@ -22,3 +22,9 @@ def warn_of_unsafe_defaults(policy: Policy, *, has_cluster: bool) -> Iterator[Pr
             "Write proof: Cluster, which waits until the count has another owner"
         )
         yield Problem(code="AUTOSCALER_LIMITS", message=message)
+    if policy.proof is Proof.MANUAL and policy.capacity.max_surge is not None:
+        message = (
+            "maxSurge suggests a full cluster, which Manual proof cannot see: another pod may take a "
+            "freed GPU, and capacity then stays missing until you abort. Write proof: Cluster"
+        )
+        yield Problem(path="capacity.maxSurge", code="ROOM_UNSEEN", message=message)
