@@ -433,3 +433,31 @@ def test_an_in_place_gate_counts_restarted_and_scaled_pods_apart(world, before, 
     start(world, IN_PLACE, chat(1, before, gpus=after))
     change(world, 2, after, gpus=before)
     assert expected in " ".join(gitrepo.git(world.output, "log", "-1", world.gate()).split())
+
+
+ROUNDS_BEHIND_SERVICE = f"{PARALLEL}, route: Service/chat, capacity: {{maxSurge: 1}}"
+CHAT_SERVICE = service({"modelserving.volcano.sh/name": "chat"})
+
+
+@pytest.mark.parametrize("capacity", ["", "maxSurge: 1, maxUnavailable: 1"])
+def test_rounds_that_would_overload_small_pods_wait_for_another_policy(world, capacity):
+    start(world, ROUNDS_BEHIND_SERVICE, chat(1, 6), service=CHAT_SERVICE)
+    change(world, 2, 2, gpus=3)
+    assert (published(world), list(world.gates())) == ({1: 6}, [])
+    world.commit({"specs/policy.yaml": rollout(ROUNDS_BEHIND_SERVICE.replace("maxSurge: 1", capacity))})
+    world.settle()
+    finish(world)
+    assert published(world) == {2: 2}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "warns"),
+    [((6, 1), (2, 3), True), ((2, 2), (4, 1), True), ((3, 2), (2, 3), False), ((2, 1), (4, 1), False)],
+)
+def test_diff_warns_of_rounds_that_would_overload_small_pods(tmp_path, old, new, warns):
+    for tag, (groups, gpus) in enumerate((old, new)):
+        (tmp_path / str(tag)).mkdir()
+        documents = (chat(tag, groups, gpus=gpus), rollout(ROUNDS_BEHIND_SERVICE), CHAT_SERVICE)
+        (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join(documents))
+    result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
+    assert ("overload the smaller pods" in " ".join((result.out + result.err).split())) == warns

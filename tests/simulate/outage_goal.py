@@ -107,7 +107,10 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     member.is_resized = is_resized
     member.new_replicas = resizing.get("new_replicas", replicas)
     drains = 2 if kind == "graph" else 1
-    member.rounds = Rounds(member.world.written_policy, member.new_replicas, load_minutes, drains, replicas)
+    # An autoscaler keeps the count of a shared object, whatever the size of its replicas.
+    member.keeps_count = "replicasFrom" in policy and "strategy" not in policy
+    count = replicas if member.keeps_count else member.new_replicas
+    member.rounds = Rounds(member.world.written_policy, count, load_minutes, drains, replicas)
     _draw_user_actions(rng, member, 3 * load_minutes + 20)
     member.is_aborted = False
     member.burst = []
@@ -212,20 +215,41 @@ def _list_tries(member):
     return reached, completed, drained
 
 
+def _find_rounds(member, revision):
+    """Return the rounds of a revision. Only the first stable has the former size."""
+    first = member.snapshots[0].state.stable
+    states = (snapshot.state for snapshot in member.snapshots)
+    stable = next(state.stable for state in states if state.candidate == revision)
+    old, new = (
+        member.rounds.former_replicas if name == first else member.rounds.replicas
+        for name in (stable, revision)
+    )
+    return replace(member.rounds, former_replicas=old, replicas=new)
+
+
 def find_need(member):
     """Add up the need of each started revision. A second try needs nothing, unless a commit asks for it."""
     world = member.world
     reached, completed, drained = _list_tries(member)
     need = member.rounds.to_replace(world.evictions)
+    if Excuse.ROOM_TAKEN in world.meter.excused:  # a round that has lost its room is undone and repeated
+        tries = {
+            snapshot.state.attempt
+            for snapshot in member.snapshots
+            if snapshot.state.is_postponed and snapshot.state.candidate
+        }
+        for _ in tries:
+            need += member.rounds.to_return(member.rounds.missing, has_failed=False)
     for start, replicas in reached.items():
         revision, _ = start
         if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
             continue
-        need += member.rounds.to_reach(replicas)
-        if start in drained and replicas < member.rounds.replicas and member.rounds.missing:
+        rounds = _find_rounds(member, revision)
+        need += rounds.to_reach(replicas)
+        if start in drained and replicas < rounds.replicas and rounds.missing:
             need += Need(short=world.written_policy.timeouts.drain / 60)  # its last round had begun
         if start not in completed:
-            need += member.rounds.to_return(replicas, has_failed=bool(world.faults) or member.is_aborted)
+            need += rounds.to_return(replicas, has_failed=bool(world.faults) or member.is_aborted)
     return need
 
 
@@ -273,6 +297,7 @@ def judge(member, fleet, outcome):
     outcome.totals["workloads updated"] += member.is_updated
     # Under `parking`, Kthena may never have recorded stable's revision. The status names the remedy.
     is_held = world.faults or observe_world(world).stable_history_lost or _is_refused(world.written_policy)
+    is_held = is_held or _would_overload_small_pods(member)
     stranded = [] if fleet.violations else _list_stranded(fleet)
     if member in stranded:
         failures.append("capacity stays missing, and only a person's abort would restore it")
@@ -287,6 +312,16 @@ def judge(member, fleet, outcome):
 def _is_refused(policy):
     """Return whether it routes autoscaled steps without a cluster, so that its first gate never opens."""
     return policy.proof == "Manual" and policy.replicas_from == "Cluster" and policy.gateway is not None
+
+
+def _would_overload_small_pods(member):
+    """Return whether it has never started, because a Service cannot load both sizes alike in rounds."""
+    policy = member.world.written_policy
+    counts = sorted((member.rounds.replicas, member.rounds.former_replicas))
+    has_rounds = policy.capacity.max_surge is not None and not policy.capacity.max_unavailable.number
+    is_service = policy.gateway is not None and bool(policy.gateway.services)
+    has_started = any(snapshot.state.candidate for snapshot in member.snapshots)
+    return is_service and has_rounds and counts[1] >= 2 * counts[0] and not has_started
 
 
 def _is_starved(fleet):

@@ -21,7 +21,7 @@ from gitops_rollout.simulate.invariants.shortfall import judge_shortfall
 from gitops_rollout.simulate.source import AFTER, THIRD
 from tests.drawn import LONG, SEED
 from tests.simulate import outage_goal
-from tests.simulate.outage_goal import FIRST_WIDE_SEED, run_seed
+from tests.simulate.outage_goal import FIRST_MIXED_SEED, FIRST_WIDE_SEED, run_seed
 from tests.simulate.support.fleet import Fleet, Member
 from tests.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
 from tests.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS, NEW_GRAPH
@@ -501,7 +501,8 @@ def test_every_policy_field_is_drawn_or_listed_with_a_reason():
     assert count_keys(policy.get("timeouts", ()) for policy in policies) == len(timeouts)
 
 
-DRAWN_SEEDS = range(FIRST_WIDE_SEED + SEED, FIRST_WIDE_SEED + SEED + (200 if LONG else 4))
+FIRST_DRAWN_SEED = (FIRST_MIXED_SEED if SEED else FIRST_WIDE_SEED) + SEED
+DRAWN_SEEDS = range(FIRST_DRAWN_SEED, FIRST_DRAWN_SEED + (200 if LONG else 4))
 
 
 def mark_if_open(seed):

@@ -125,10 +125,7 @@ def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_fo
     [
         *range(2_000_000, 2_000_009),
         2_000_159,
-        pytest.param(
-            2_000_084,
-            marks=pytest.mark.xfail(strict=True, reason="an abort stops a pod that would be needed"),
-        ),
+        2_000_084,
         pytest.param(
             2_000_009, marks=pytest.mark.xfail(strict=True, reason="a neighbour takes the freed GPU")
         ),
@@ -147,8 +144,7 @@ def test_stalled_route_does_not_fail_a_revision_after_a_downtime():
     assert not run_seed(1_000_242).failures
 
 
-@pytest.mark.xfail(strict=True, reason="in rounds, a Service gives small pods as many requests as large ones")
-def test_rounds_behind_a_service_load_both_sizes_alike():
+def test_rounds_behind_a_service_overload_no_small_pod():
     assert not run_seed(1_000_089).failures
 
 

@@ -1,16 +1,26 @@
 """Find out whether a Service, whose traffic follows the ready replicas, can follow a rollout's rounds."""
 
+from math import ceil
+
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.workload import WHOLE, Spec
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies.own_sizes import stable_counts
 from gitops_rollout.rollout.strategies.parallel import downtime, no_surge
 
 
 def why_undividable(kind: Kind, state: State) -> str:
-    """Explain why a rollout in rounds cannot start, as its Service cannot select both revisions; else ""."""
-    if state.candidate is not None or state.can_select_both or can_switch_at_once(kind, state):
+    """Explain why a rollout in rounds cannot start, as its Service could not follow it; else ""."""
+    if state.candidate is not None:
         return ""
+    if state.can_select_both or can_switch_at_once(kind, state):
+        if state.offered in state.stables or state.runs_without_stable or state.brokenStable:
+            return ""  # a rollback or a repair is worth an overload
+        policy = state.accepted.parsed_policy
+        return why_sizes_cannot_share(
+            policy, stable_counts(kind, state), kind.counts(state.accepted.controls)
+        )
     if any(state.has_own_ports(service.name) for service in state.followed_services):
         return (
             "the revisions need different target ports, so its Service must switch in one move. For this "
@@ -48,6 +58,26 @@ def why_share_cannot_follow(kind: Kind, policy: Policy, spec: Spec) -> str:
     return (
         f"a Service divides the requests by the replicas of {route.component}, so with only {entry}, a round "
         f"would overload one revision's workers. Scale {route.component} to {largest}, or remove maxSurge"
+    )
+
+
+def why_sizes_cannot_share(policy: Policy, stable: Thresholds, new: Thresholds) -> str:
+    """Explain why rounds would overload the smaller pods, given both revisions' counts; else ""."""
+    route, capacity = policy.gateway, policy.capacity
+    if route is None or not route.services or capacity.max_surge is None or capacity.max_unavailable.number:
+        return ""
+    name = route.component if route.component in new else WHOLE
+    before, after = stable.get(name, 0), new.get(name, 0)
+    if not before or capacity.max_surge.rounded_up(after) >= after:
+        return ""
+    # Every pod gets the same share, so there must always be as many as the larger count.
+    fewest = min(own + ceil(before * (after - own) / after) for own in range(1, after))
+    if fewest >= max(before, after):
+        return ""
+    return (
+        f"a Service gives every pod the same share, so going from {before} to {after} replicas in rounds "
+        "would overload the smaller pods. Remove maxSurge, use a gateway, or accept that with "
+        "maxUnavailable: 1"
     )
 
 

@@ -225,7 +225,8 @@ def _install_from_pypi(package, extra, version):
     if not executable.exists():
         subprocess.run([sys.executable, "-m", "venv", environment], check=True)
         pip = environment / "bin" / "pip"
-        subprocess.run([pip, "install", "--quiet", f"{package}[{extra}]=={version}"], check=True)
+        # The command of transformers imports requests without depending on it.
+        subprocess.run([pip, "install", "--quiet", f"{package}[{extra}]=={version}", "requests"], check=True)
     return executable
 
 

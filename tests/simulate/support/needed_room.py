@@ -32,12 +32,14 @@ def _find_round(member):
     rounds = member.rounds
     size = member.world.scheduler.size
     old = size // rounds.former_replicas
-    new = size // rounds.replicas
+    new = size // member.new_replicas
     is_in_place = not is_parallel(rounds.policy.strategy)
     if is_in_place and member.kind == "graph":
         return 0, new  # Dynamo's operator surges
     freed = old if rounds.missing else 0
     started = max(1, ceil(freed / new)) * new
-    if is_in_place:
+    if member.keeps_count:
+        started = max(started, freed + rounds.replicas * (new - old))
+    elif is_in_place:
         started = max(started, freed + (rounds.replicas - rounds.former_replicas) * new)
     return freed, started

@@ -40,6 +40,9 @@ FOUND_FAULTS = {
     "under Manual proof, a revision kept its weight without a ready pod after a scale from zero": 600283,
     "stable gave up a replica for a larger successor that did not start yet": 1100005,
     "the planner failed in a last round if two earlier steps had the same replicas": 900536,
+    "an abort stopped a loading replica of the candidate while stable was down": 960070,
+    "an abort shrank a graph's workers below the share that its Service kept sending": 910151,
+    "rounds behind a Service overloaded the smaller pods": 3000274,
 }
 
 OPEN_FAULTS = {
