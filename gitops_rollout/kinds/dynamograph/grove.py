@@ -23,6 +23,13 @@ def pods_per_node(component: Component) -> int:
     return 2 + (max(1, read_count(at(failover, "numShadows"), 1)) if at(failover, "mode") == INTER_POD else 0)
 
 
+def override_target(component: Component) -> str:
+    """Return the Grove type to which a component's provider override applies."""
+    is_forced = at(component.feature("grove"), "forceScalingGroup")
+    is_group = component.multinode or component.is_lpx or pods_per_node(component) > 1 or is_forced
+    return "PodCliqueScalingGroupConfig" if is_group else "PodCliqueTemplateSpec"
+
+
 def clique_set_name_limit(graph: GraphManifest) -> int:
     """Return the longest name of a graph that its PodCliqueSet can take over unchanged."""
     longest = max(map(_component_name_length, graph.components()), default=0)

@@ -19,6 +19,7 @@ from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
 from gitops_rollout.reconcile.rules.neighbours import _observe_with_freed_room
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
+from gitops_rollout.reconcile.rules.recorded_budgets import keep_recorded_budgets
 from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.service_discovery import follow_services
@@ -128,6 +129,8 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     inputs = replace(inputs, source_commit=source_commit, kind=kind)
     # Hold a rollout that this version cannot continue safely.
     inputs, profile_warnings = hold_for_profile(inputs, published, cluster, open_gates)
+    # Leave Grove's budgets where an earlier release recorded them.
+    inputs = keep_recorded_budgets(inputs, published)
     # Postpone a restart that a kustomize rename would cause.
     inputs, rename_warnings = keep_former_names(inputs, published, git.source)
     # Start a route without requests if its policies apply late.

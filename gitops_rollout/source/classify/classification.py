@@ -78,7 +78,7 @@ from gitops_rollout.source.lint.manifests.document import lint_manifest
 from gitops_rollout.traffic.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
 from gitops_rollout.traffic.kthena.schema import model_route_problems
 
-CACHE_FORMAT = 19
+CACHE_FORMAT = 20
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""
 
 _MAX_OBJECT_BYTES = 1536 * 1024

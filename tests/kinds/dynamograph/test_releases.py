@@ -102,7 +102,7 @@ def test_the_minimum_in_a_provider_override_is_immutable():
     old = with_override(minAvailable=2)
     assert under("v1.7").update(old, with_override(minAvailable=1)).verdict is Verdict.REJECT
     budgeted = with_override(minAvailable=2, rollingUpdate={"maxUnavailable": 2})
-    assert under("v1.7").update(old, budgeted).verdict is Verdict.RESTART
+    assert under("v1.7").update(old, budgeted).verdict is Verdict.CONTROL_ONLY
 
 
 @pytest.mark.parametrize(

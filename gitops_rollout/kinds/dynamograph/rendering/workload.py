@@ -1,13 +1,14 @@
 """Build the DynamoGraphDeployment to publish.
 
-The object combines a revision's recorded spec with the current controls (replicas, restart request and
-metadata) and the injected revision labels. It keeps the API version in which the revision was written.
+The object combines a revision's recorded spec with the current controls (replicas, budgets, restart request
+and metadata) and the injected revision labels. It keeps the API version in which the revision was written.
 """
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.dynamograph.constants import SPEC_CONTROLS
 from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
+from gitops_rollout.kinds.dynamograph.revision.budgets import with_budgets
 from gitops_rollout.kinds.dynamograph.roles import map_role_templates
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.rendering.metadata import label_template, with_labels
@@ -22,7 +23,7 @@ def render_graph(
     `spec.rollout` is left out, because no released CRD has it; `render_in_place` adds it for strategy
     InPlace. A component that is missing from `controls` gets no replicas or other controls.
     """
-    graph = GraphManifest(source_text)
+    graph = GraphManifest(with_budgets(source_text, controls))
     # Their pods come from the templates of their roles, so they must not get one of their own.
     by_role = {component.name for component in graph.components() if component.uses_role_templates}
 

@@ -24,6 +24,7 @@ from gitops_rollout.kinds.dynamograph.constants import (
     WORKER_TYPES,
 )
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest, map_components
+from gitops_rollout.kinds.dynamograph.revision.budgets import without_budget
 from gitops_rollout.kinds.dynamograph.revision.defaults import with_defaults
 from gitops_rollout.kinds.dynamograph.roles import map_role_templates
 from gitops_rollout.kinds.dynamograph.runtime_version import hashed_override
@@ -58,7 +59,7 @@ def source_text(manifest: Object) -> Object:
 
 
 def without_crd_defaults(source: Object) -> Object:
-    """Remove values that equal the CRD's defaults, a chart's version labels, and unused pod metadata."""
+    """Remove the CRD's defaults, a chart's version labels, unused pod metadata and Grove's budgets."""
     spec = strip_defaults(
         without_version_labels(source).get("spec"), crd_schema(text(source.get("apiVersion")))
     )
@@ -67,6 +68,7 @@ def without_crd_defaults(source: Object) -> Object:
     def clean(_name: str, component: Json) -> Json:
         if not isinstance(component, dict):
             return component
+        component = without_budget(component)  # earlier releases recorded it
         if not is_v1alpha1 and isinstance(template := component.get("podTemplate"), dict):
             return {**component, "podTemplate": _with_pod_metadata_only(template)}
         return map_role_templates(component, _with_pod_metadata_only)
@@ -82,7 +84,9 @@ def _with_pod_metadata_only(template: Object) -> Object:
 
 
 def _without_controls(_name: str, component: Json) -> Json:
-    return without(component, COMPONENT_CONTROLS) if isinstance(component, dict) else component
+    return (
+        without_budget(without(component, COMPONENT_CONTROLS)) if isinstance(component, dict) else component
+    )
 
 
 def revision_form(source: Object) -> Object:

@@ -8,6 +8,7 @@ The other functions read or edit that form. Its keys are:
   `scalingAdapter` as the empty mapping that v1beta1 uses.
 - `minimums`: each component's `minAvailable` above 1 in a provider override. That is published with the
   revision, and is repeated here only to size the steps.
+- `budgets`: each component's update budget under Grove (see the module `budgets`).
 - `floor` (the user's partition per component, zeros omitted), `paused` (per component) and `releaseGroups`
   (sorted by name). These come from `spec.rollout`, which no released operator supports and which is published
   only under strategy InPlace.
@@ -25,12 +26,13 @@ from gitops_rollout.kinds.dynamograph.constants import (
     is_operator_annotation,
 )
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.revision.budgets import BUDGETS, defer_larger_budgets, read_budgets
 from gitops_rollout.kinds.rendering.metadata import publishable_metadata
 from gitops_rollout.kinds.values import explicit_count, read_count, without, without_nulls
 
 ON_DELETE = "OnDelete"
 
-_PER_COMPONENT_KEYS = ("components", "minimums", "floor", "paused")
+_PER_COMPONENT_KEYS = ("components", "minimums", BUDGETS, "floor", "paused")
 
 
 def controls_of(manifest: Object) -> Object:
@@ -47,6 +49,7 @@ def controls_of(manifest: Object) -> Object:
             for component in graph.components()
             if (minimum := read_count(component.override_minimum, 1)) > 1
         },
+        BUDGETS: read_budgets(manifest),
         "floor": {
             name: floor for name, entry in entries.items() if (floor := read_count(entry.get("partition"), 0))
         },
@@ -185,11 +188,12 @@ def read_whole_graph_partition(_published: Object, _controls: Object) -> Thresho
 def defer_unsafe_changes(old: Object, new: Object) -> Object:
     """Return `new`, keeping the restart request and an `OnDelete` Grove strategy of `old` during a rollout.
 
-    `OnDelete` is the only control that protects pods, since Grove then replaces none by itself. Surge and
-    unavailability limits are pod template annotations and so belong to the revision. The restart request is
-    kept because the operator rejects a new restart id during an update, and with it the whole object, even a
+    Under `OnDelete`, Grove replaces no pod by itself. Its update budgets can only fall. The limits of
+    Deployments are pod template annotations and so belong to the revision. The restart request is kept
+    because the operator rejects a new restart id during an update, and with it the whole object, even a
     rollback.
     """
+    new = defer_larger_budgets(old, new)
     if new.get("restart") != old.get("restart"):
         others = {key: part for key, part in new.items() if key != "restart"}
         new = {**others, **({"restart": old["restart"]} if "restart" in old else {})}

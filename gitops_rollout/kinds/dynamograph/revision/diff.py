@@ -11,6 +11,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.dynamograph.constants import COMPONENT_CONTROLS
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.kinds.dynamograph.revision.budgets import BUDGETS
 from gitops_rollout.kinds.dynamograph.revision.canonical_form import (
     ignored_fields,
     non_pod_fields,
@@ -139,6 +140,11 @@ def _diff_ignored_fields(old: GraphManifest, new: GraphManifest) -> Iterator[Fie
                 yield FieldChange(change.path, change.old, change.new, INACTIVE)
 
 
+def _flatten_budgets(budgets: Object, both: set[str]) -> Iterator[tuple[str, Json]]:
+    for name in sorted(both & budgets.keys()):
+        yield from flatten(f"{name}/providerOverride/value", at(budgets, name, "value"))
+
+
 def _flatten_controls(controls: Object, both: set[str]) -> Iterator[tuple[str, Json]]:
     """Yield the controls by display path, skipping components that are not in `both` specs."""
     for key, value in controls.items():
@@ -146,6 +152,8 @@ def _flatten_controls(controls: Object, both: set[str]) -> Iterator[tuple[str, J
             for name in sorted(both & mapping(value).keys()):
                 for field, part in mapping(mapping(value)[name]).items():
                     yield join_change_path(name, field), part
+        elif key == BUDGETS:
+            yield from _flatten_budgets(mapping(value), both)
         elif key == "releaseGroups":
             yield "rollout/releaseGroups", value
         elif key in ("paused", "floor"):

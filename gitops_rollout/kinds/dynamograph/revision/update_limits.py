@@ -9,10 +9,10 @@ from gitops_rollout.kinds.dynamograph.constants import GROVE_STRATEGY
 from gitops_rollout.kinds.dynamograph.controllers import OperatorBehavior, possible_controllers
 from gitops_rollout.kinds.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.kinds.dynamograph.replica_limits import min_replicas
+from gitops_rollout.kinds.dynamograph.revision.budgets import read_max_unavailable, with_budgets
 from gitops_rollout.kinds.dynamograph.revision.controls import ON_DELETE, component_replicas
 from gitops_rollout.kinds.dynamograph.revision.impact import changed_components
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down, resolve_up
-from gitops_rollout.kinds.values import read_count
 
 _LIMIT_PREFIX = "nvidia.com/deployment-rolling-update-max-"
 _DEFAULT_LIMIT = "25%"
@@ -24,7 +24,7 @@ def count_stopped_first(
 ) -> Thresholds:
     """Count them for each component that restarts. If the operator's mode is unknown, take the worst."""
     modes = possible_controllers(operator_mode, after, controls)
-    graph = GraphManifest(after)
+    graph = GraphManifest(with_budgets(after, controls))
     running = GraphManifest(before).by_name()
     changed = changed_components(before, after)
     # All workers share one hash.
@@ -59,8 +59,7 @@ def _find_grove_limit(controls: Object, component: Component) -> int:
     if strategy == ON_DELETE:
         return 0
     default = min_replicas(controls).get(component.name, 1) if strategy == "Coherent" else 1
-    budget = at(component.as_v1beta1, "providerOverride", "value", "rollingUpdate", "maxUnavailable")
-    return read_count(budget, default)
+    return read_max_unavailable(component.as_v1beta1.get("providerOverride"), default)
 
 
 def read_rolling_limits(graph: GraphManifest, component: Component, replicas: int) -> tuple[int, int]:
