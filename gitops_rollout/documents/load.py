@@ -30,6 +30,7 @@ _STANDARD_TAG_PREFIX = "tag:yaml.org,2002:"
 _MAPPING_TAGS = frozenset({"", _STANDARD_TAG_PREFIX + "map", _STANDARD_TAG_PREFIX + "set"})
 _SEQUENCE_TAGS = frozenset({"", _STANDARD_TAG_PREFIX + "seq", _STANDARD_TAG_PREFIX + "omap"})
 _TEXT_TAGS = frozenset({QUOTED, _STANDARD_TAG_PREFIX + "str", _STANDARD_TAG_PREFIX + "timestamp"})
+_TIME_TAGS = frozenset({"", _STANDARD_TAG_PREFIX + "timestamp"})
 _TYPES_BY_TAG: dict[str, tuple[type, ...]] = {
     _STANDARD_TAG_PREFIX + "int": (int,),
     _STANDARD_TAG_PREFIX + "float": (int, float),
@@ -94,20 +95,22 @@ class Document:
     """Whether any string in it contains `{{`. `find_unrendered` decides whether that is a template."""
 
 
-def load(
+def load(  # noqa: PLR0913
     raw: bytes,
     limits: Limits,
     *,
     version_keys: frozenset[str] = frozenset(),
     allows_repeats: bool = False,
     text_words: frozenset[str] = frozenset(),
+    respells_times: bool = False,
 ) -> tuple[Document, ...]:
     """Read every non-empty document. Raises Unreadable if any part of the file is invalid.
 
     Aliases and merge keys are expanded into copies, so no two parts of a value share an object. An explicit
     key overrides a merged one. A decimal number under one of `version_keys` is read as the text that was
     written, so that version 1.10 does not become 1.1. With `allows_repeats`, a key may be repeated with the
-    same value. `text_words` are strings even without quotes.
+    same value. `text_words` are strings even without quotes. With `respells_times`, an unquoted date becomes
+    a time, as it does for kustomize.
     """
     if len(raw) > limits.file_bytes:
         raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
@@ -116,7 +119,7 @@ def load(
         text = raw.decode("utf-8").removeprefix(_BOM).replace(f"\n{_BOM}", "\n")
     except UnicodeDecodeError as error:
         raise encoding_error(error) from None
-    reader = _YamlReader(text, limits, version_keys, allows_repeats, text_words)
+    reader = _YamlReader(text, limits, version_keys, allows_repeats, text_words, respells_times)
     values = [(reader.document, node.start_mark, value) for node, value in reader.documents()]
     boundaries = DocumentBoundaries(text)  # only now: the reader has limited the number of documents
     return tuple(
@@ -149,6 +152,7 @@ class _YamlReader:
     version_keys: frozenset[str]
     allows_repeats: bool
     text_words: frozenset[str]
+    respells_times: bool
     document: int = 0
     nodes: int = 0
     size: int = 0
@@ -246,6 +250,9 @@ class _YamlReader:
 
     def _scalar(self, node: yaml.ScalarNode) -> Json:
         self._count_text(node)
+        is_time = self.respells_times and node.tag in _TIME_TAGS
+        if is_time and (time := scalars.respell_time(node.value)) != node.value:
+            return time
         if node.tag in _TEXT_TAGS or node.value in self.text_words:
             return str(node.value)
         if node.tag == _STANDARD_TAG_PREFIX + "binary":

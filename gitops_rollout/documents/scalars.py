@@ -5,6 +5,7 @@ a thousand. Numbers that JSON cannot represent exactly are rejected rather than 
 """
 
 import re
+from datetime import datetime
 from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json
@@ -16,6 +17,8 @@ WORDS: dict[str, Json] = (
     dict.fromkeys(_TRUE, True) | dict.fromkeys(_FALSE, False) | dict.fromkeys(_NULL, None)
 )
 """The unquoted words that are booleans or null."""
+FLUX_TEXT_WORDS = frozenset(word for word in (*_TRUE, *_FALSE) if word.lower() not in ("true", "false"))
+"""The booleans, such as `yes`, that are strings for kustomize and therefore for Flux."""
 NOT_FINITE = frozenset(
     sign + word
     for sign in ("", "+", "-")
@@ -33,6 +36,14 @@ _BASES = {"b": 2, "x": 16, "o": 8, "d": 10}
 _LOWEST, _HIGHEST_SIGNED, _HIGHEST = -(2**63), 2**63 - 1, 2**64 - 1
 # Below this, whole floats and integers convert into each other exactly.
 _EXACT = 2.0**53
+_TIME = re.compile(
+    r"""
+    (\d{4})-(\d\d?)-(\d\d?)
+    (?: (?P<separator>[Tt]|\ +) (\d\d?):(\d\d?):(\d\d?) (?:[.,](?P<fraction>\d+))?
+        (?P<zone>Z|[-+]\d\d:\d\d)? )?
+    """,
+    re.ASCII | re.VERBOSE,
+)
 
 
 class NotJson(ValueError):
@@ -65,6 +76,22 @@ def parse_key(word: str) -> str:
             raise NotJson("a key is null; write a name, or quote it")
         case _:
             raise NotJson("a key is a decimal number, which YAML parsers read differently; quote it")
+
+
+def respell_time(word: str) -> str:
+    """Spell an unquoted date or time as kustomize does: `2026-01-01` → `2026-01-01T00:00:00Z`."""
+    match = _TIME.fullmatch(word)
+    # A zone is required after a `T`, and not allowed after a space.
+    if match is None or (match["separator"] in ("T", "t")) != bool(match["zone"]):
+        return word
+    year, month, day, hour, minute, second = (int(part or 0) for part in match.group(1, 2, 3, 5, 6, 7))
+    try:
+        time = datetime(year, month, day, hour, minute, second).isoformat()
+    except ValueError:
+        return word
+    fraction = f".{match['fraction'] or ''}"[:10].rstrip("0").rstrip(".")
+    zone = "Z" if match["zone"] in (None, "+00:00", "-00:00") else match["zone"]
+    return time + fraction + zone
 
 
 def int_if_whole(number: float) -> int | float:

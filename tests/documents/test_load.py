@@ -156,3 +156,22 @@ def test_75_binary_is_the_text_that_it_encodes() -> None:
     assert values_of("a: !!binary aGVsbG8=\n") == [{"a": "hello"}]
     with pytest.raises(Unreadable):
         values_of("a: !!binary AAAA/w==\n")
+
+
+@pytest.mark.parametrize(
+    ("word", "time"),
+    [
+        ("2026-1-2", "2026-01-02T00:00:00Z"),
+        ("!!timestamp 2026-01-01", "2026-01-01T00:00:00Z"),
+        ("2026-01-01   10:00:00,5", "2026-01-01T10:00:00.5Z"),
+        ("2026-01-01t1:2:3.500+01:00", "2026-01-01T01:02:03.5+01:00"),
+        ("2026-01-01T10:00:00+00:00", "2026-01-01T10:00:00Z"),
+        ("2026-01-01T10:00:00.1234567891Z", "2026-01-01T10:00:00.123456789Z"),
+        ("2026-01-01T10:00:00", "2026-01-01T10:00:00"),
+        ("2026-02-30", "2026-02-30"),
+        ("'2026-01-01'", "2026-01-01"),
+    ],
+)
+def test_times_are_respelled_as_kustomize_does(word, time):
+    (document,) = load(f"a: {word}".encode(), Limits(), respells_times=True)
+    assert document.value == {"a": time}

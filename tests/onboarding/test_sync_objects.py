@@ -149,3 +149,14 @@ def test_whatever_would_be_lost_is_named(user, case):
     warnings = user("validate", "specs", "-o", "json").json["warnings"]
     refusals = [warning["message"] for warning in warnings if warning["code"] == "HAND_OVER_REFUSED"]
     assert holds({"toDo": refusals}) == set(expected.split())
+
+
+@pytest.mark.parametrize("word", ["yes", "2026-01-01"])
+@pytest.mark.parametrize(("sync", "is_named"), [(flux, True), (argo, False)])
+def test_a_word_that_flux_reads_otherwise_is_named_if_no_overlay_is_written(user, word, sync, is_named):
+    thing = (
+        f"apiVersion: example.com/v1\nkind: Thing\nmetadata: {{name: a, namespace: serving}}\nspec: {word}"
+    )
+    user.has({"sync.yaml": sync("chat", "specs"), "specs/chat.yaml": serving(), "specs/thing.yaml": thing})
+    said = " ".join(user("init", "--no-policy").out.split())
+    assert ("`yes` or `off` in specs/thing.yaml" in said) == is_named

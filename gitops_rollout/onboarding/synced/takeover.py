@@ -10,6 +10,7 @@ from itertools import count
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.owners import marks_of
 from gitops_rollout.kinds.registry import known_kinds
@@ -170,6 +171,7 @@ class Takeover:
                 )
                 self.left_out += [leave_out(built, reason) for built in servers.values()]
                 return
+            take.tasks.extend(_ask_for_quotes(target, take))
             if self._add_releases(target, servers, take):
                 is_written = take.patch.encode() in self._patches
                 self.takes.append(
@@ -341,6 +343,16 @@ def list_overlays(graph: SyncGraph) -> list[str]:
 def leave_out(built: Built, reason: str) -> LeftOut:
     key = key_of(built.value)
     return LeftOut(built.file or "the cluster", reason, WorkloadKey(key.namespace, key.kind, key.name))
+
+
+def _ask_for_quotes(target: Target, take: Take) -> Iterator[str]:
+    """Name the files that no overlay builds, although the pipeline then reads other values than Flux."""
+    files = [file for file in target.ambiguous_files if any(contains(path, file) for path in take.paths)]
+    if files:
+        yield (
+            f"Quote each date and each word such as `yes` or `off` in {first_few(files)}. Flux applies them "
+            "as times and strings, but the pipeline would publish dates and booleans."
+        )
 
 
 def _has_commit_in_version(release: Object) -> bool:

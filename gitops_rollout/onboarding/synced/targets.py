@@ -85,8 +85,18 @@ class Target:
         return self.builder.list_inputs([*self.entries, *filter(None, components)])
 
     @cached_property
+    def ambiguous_files(self) -> list[str]:
+        """The plain files that mean something else for Flux, which builds even those with kustomize."""
+        if self.is_assumed or not self.is_flux:
+            return []
+        return [path for path in self.entries if self.builder.is_read_otherwise_by_flux(path)]
+
+    @cached_property
     def objects(self) -> list[Built]:
         """The objects that it applies, before Flux substitutes variables. Raises NotBuilt."""
+        if self.ambiguous_files:
+            with suppress(NotBuilt):
+                return self.builder.build_synced(self.folder, self.entries, self.source, builds_files=True)
         return self.builder.build_synced(self.folder, self.entries, self.source)
 
 

@@ -59,7 +59,7 @@ class RenderedObject:
 
 
 def parse_output(
-    output: bytes, limits: Limits, text_words: frozenset[str] = frozenset()
+    output: bytes, limits: Limits, text_words: frozenset[str] = frozenset(), *, respells_times: bool = False
 ) -> list[RenderedObject]:
     """Split helm's output into objects, dropping empty documents and flattening lists. Raises NotRendered."""
     _, *parts = _SOURCE_COMMENT.split(output)
@@ -68,7 +68,9 @@ def parse_output(
         template = name.decode("utf-8", "replace")
         try:
             # The user may not own the template.
-            documents = load(raw, limits, allows_repeats=True, text_words=text_words)
+            documents = load(
+                raw, limits, allows_repeats=True, text_words=text_words, respells_times=respells_times
+            )
         except Unreadable as error:
             message = f"the output of {template} cannot be read: {error.problem.message}"
             raise NotRendered(error.problem.code, message) from None

@@ -17,7 +17,7 @@ from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import normalize_chart_url
 from gitops_rollout.api.validation import validation_problems
-from gitops_rollout.documents.scalars import WORDS
+from gitops_rollout.documents.scalars import FLUX_TEXT_WORDS
 from gitops_rollout.source.items import SourceItem
 
 _INVALID = "HELM_RELEASE_INVALID"
@@ -110,12 +110,11 @@ class _ToolOptions:
     replaces_crds: bool = True
     """If not, a CRD from a `crds` folder is only created."""
     is_yaml_1_2: bool = False
-    """Whether `yes` and `off` are strings in helm's output, as they are for Flux."""
+    """Whether `yes` and `off` are strings in helm's output, and dates are times, as they are for Flux."""
 
     @property
     def text_words(self) -> frozenset[str]:
-        words = (word for word in WORDS if word.lower() in ("y", "yes", "on", "n", "no", "off"))
-        return frozenset(words if self.is_yaml_1_2 else ())
+        return FLUX_TEXT_WORDS if self.is_yaml_1_2 else frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Render one release into the objects to publish, and check that Git alone determines them.
 
-Problem codes: HELM_FAILED, HELM_HOOK, HELM_NOT_DETERMINISTIC; the warnings HELM_EMPTY, HELM_LOOKUP,
-HELM_API_MISSING, HELM_SCHEMA_UNCHECKED, HELM_TEST_HOOK and NO_EFFECT.
+Problem codes: HELM_FAILED, HELM_HOOK, HELM_NOT_DETERMINISTIC, HELM_UNSUPPORTED; the warnings HELM_EMPTY,
+HELM_LOOKUP, HELM_API_MISSING, HELM_SCHEMA_UNCHECKED, HELM_TEST_HOOK and NO_EFFECT.
 """
 
 import json
@@ -32,6 +32,7 @@ from gitops_rollout.source.helm.objects import (
     _align,
     complete,
     find_differences,
+    get_field,
     parse_output,
 )
 from gitops_rollout.source.helm.origins.variables import _keep_quotes, require_copied, restore_variables
@@ -66,11 +67,14 @@ class Rendering:
         return objects, [*warnings, *more]
 
     def _render_checked(self, given: ChartInput) -> tuple[list[RenderedObject], list[Problem]]:
-        everything = self._run_helm(given)
+        output = self._run_helm(given)
+        everything = self._parse(output)
         warnings = self._check_hooks([found for found in everything if found.hooks])
         objects: Sequence[RenderedObject] = [found for found in everything if not found.hooks]
         for variant in probes.vary(given):
             _refuse_differences(objects, self._render_variant(variant))
+        if self.release.tool.is_yaml_1_2:
+            self._refuse_unquoted_dates(objects, output)
         variables = self.release.tool.variables
         if variables:
             require_copied(variables, given, objects, self._render_variant)
@@ -99,21 +103,41 @@ class Rendering:
     def _render_unchecked(self, given: ChartInput) -> list[Json]:
         """Return the objects without the hooks, even if they differ each time. Raises NotRendered."""
         rendering = self._with_apis(_list_builtin_kinds(self.release.spec.kube_version))
-        everything = rendering._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
-        objects = self.post_render([found for found in everything if not found.hooks])
+        output = rendering._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
+        objects = self.post_render([found for found in self._parse(output) if not found.hooks])
         if variables := self.release.tool.variables:
             objects = [restore_variables(found, variables) for found in objects]
         return [complete(found, self.release, self.workload_kinds).value for found in objects]
 
-    def _run_helm(self, given: ChartInput) -> list[RenderedObject]:
+    def _run_helm(self, given: ChartInput) -> bytes:
         try:
-            return parse_output(
-                self.helm.template(self.release, given), self.limits, self.release.tool.text_words
-            )
+            return self.helm.template(self.release, given)
         except HelmError as error:
             raise NotRendered(
                 "HELM_FAILED", f"helm failed: {_mask_error(str(error), given, self.limits)}"
             ) from None
+
+    def _parse(self, output: bytes, *, respells_times: bool = False) -> list[RenderedObject]:
+        return parse_output(output, self.limits, self.release.tool.text_words, respells_times=respells_times)
+
+    def _refuse_unquoted_dates(self, objects: Sequence[RenderedObject], output: bytes) -> None:
+        """Refuse a date that Flux turns into a time, unless a post-renderer replaces it.
+
+        Earlier releases published it as written, so following Flux would restart the pods that have it.
+        """
+        respelled = [found for found in self._parse(output, respells_times=True) if not found.hooks]
+        if respelled == objects:
+            return
+        for ours, theirs in zip(self.post_render(objects), self.post_render(respelled), strict=False):
+            for steps in find_differences(ours.value, theirs.value):
+                if ours.is_in_crds_folder or steps[:2] == ("metadata", "annotations"):
+                    continue  # Flux leaves these as they are
+                message = (
+                    f"{ours.describe(steps)} is an unquoted date, which Flux turns into "
+                    f"{get_field(theirs.value, steps)}. Quote the value that you want in the template, or "
+                    "set it with a patch in the HelmRelease's postRenderers"
+                )
+                raise NotRendered("HELM_UNSUPPORTED", message)
 
     def _find_unused_fields(self, chart: Chart, objects: Sequence[RenderedObject]) -> Iterator[Problem]:
         """Warn about the fields of the ChartRelease that apply to nothing."""
@@ -143,8 +167,7 @@ class Rendering:
             output = probes.restore_unevaluated(self.helm.template(self.release, variant))
         except HelmError:
             return None
-        objects = parse_output(output, self.limits, self.release.tool.text_words)
-        return [found for found in objects if not found.hooks]
+        return [found for found in self._parse(output) if not found.hooks]
 
     def _with_apis(self, apis: Sequence[str]) -> "Rendering":
         spec = self.release.spec.model_copy(update={"api_versions": [*self.release.spec.api_versions, *apis]})

@@ -295,7 +295,7 @@ CASES = {
     "helm-skipped-crds": helm(files={"charts/llm/crds/a.yaml": crd("adapters")}, install={"crds": "Skip"}),
     "helm-built-in-kinds": helm(KINDS),
     "helm-scalars": helm(SCALARS),
-    "helm-bare-date": helm(thing("{day: 2026-01-01}")),
+    "helm-bare-date": helm(thing("{day: 2026-01-01}"), refusal="2026-01-01T00:00:00Z"),
     "helm-subchart": helm(files=SUBCHART, values=SUBCHART_VALUES),
     "helm-hooks-disabled": helm(
         f"{ECHO}---\n{HOOK}", install={"disableHooks": True}, upgrade={"disableHooks": True}

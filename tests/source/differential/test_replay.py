@@ -83,21 +83,7 @@ def leave_to_flux(value, secret):
     )
 
 
-KNOWN_DIFFERENCES = {
-    "helm-bare-date": "Flux turns an unquoted date into a time",
-    "kustomize-scalars-as-written": "Flux reads `yes` as a string, also in a folder without a kustomization",
-}
-
-
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.xfail(reason=KNOWN_DIFFERENCES[name], strict=True))
-        if name in KNOWN_DIFFERENCES
-        else name
-        for name in CASES
-    ],
-)
+@pytest.mark.parametrize("name", CASES)
 def test_pipeline_reads_what_the_real_tool_applies(repo, name):
     case = CASES[name]
     repo.write(case.fill(name, str(repo.bare)))

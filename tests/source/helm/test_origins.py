@@ -334,3 +334,35 @@ def test_order_of_a_charts_objects_does_not_matter(repo):
     template = '{{ range keys (dict "a" 1 "b" 2 "c" 3) }}\n---\n' + labelled + "{{ end }}"
     source = render(repo, chart(main=template))
     assert (source.problems, source.warnings, sorted(objects(source))) == ((), (), ["a", "b", "c"])
+
+
+DATED = config_map("day: 2026-01-01")
+
+
+def test_a_date_that_flux_turns_into_a_time_is_refused(repo):
+    (problem,) = read(repo, flux(), DATED).problems
+    assert (problem.file, problem.code) == ("specs/chat.yaml", "HELM_UNSUPPORTED")
+    assert "data.day of ConfigMap settings (llm/templates/main.yaml) is an unquoted date" in problem.message
+
+
+SET_DAY = {"target": {"kind": "ConfigMap"}, "patch": "- {op: add, path: /data/day, value: '2026-01-01'}"}
+
+
+@pytest.mark.parametrize(
+    ("files", "template", "day"),
+    [
+        (argocd(), DATED, "2026-01-01"),
+        (flux(), config_map("day: '2026-01-01'"), "2026-01-01"),
+        (flux(), config_map("day: 2026-01-01T10:00:00Z"), "2026-01-01T10:00:00Z"),
+        (flux(postRenderers=[{"kustomize": {"patches": [SET_DAY]}}]), DATED, "2026-01-01"),
+        (
+            flux(),
+            "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings, annotations: {day: 2026-01-01}}\n"
+            "data: {day: monday}",
+            "monday",
+        ),
+    ],
+)
+def test_a_date_that_its_tool_keeps_is_published(repo, files, template, day):
+    source = read(repo, files, template)
+    assert (source.problems, objects(source)["settings"]["data"]["day"]) == ((), day)
