@@ -119,14 +119,20 @@ def draw_member(rng, name, pool, faults, load_minutes, *, seed):
     return member
 
 
+def _commit(member, state):
+    """The source names a commit after its content, but one after an abort must be seen to be later."""
+    world = member.world
+    world.source_state = replace(state, commit=f"{state.commit}-later") if member.is_aborted else state
+    return f"changes to {state}"
+
+
 def _draw_user_actions(rng, member, horizon):
     world = member.world
     schedule = member.simulation.disruptions.schedule
 
     def commit(name=None, mistake=None):
         state = world.source_state
-        world.source_state = world.source.state(name or state.name, state.replicas, mistake)
-        return f"changes to {world.source_state}"
+        return _commit(member, world.source.state(name or state.name, state.replicas, mistake))
 
     def fail(faults):
         world.faults = faults
@@ -150,8 +156,7 @@ def _draw_everyday_events(rng, member, horizon):
 
     def commit(**changes):
         state = replace(world.source_state, **changes)
-        world.source_state = world.source.state(state.name, state.replicas, state.mistake)
-        return f"changes to {world.source_state}"
+        return _commit(member, world.source.state(state.name, state.replicas, state.mistake))
 
     def abort():
         description = member.simulation.actors._ordered(Command.ABORT)

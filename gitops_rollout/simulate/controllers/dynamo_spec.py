@@ -24,6 +24,7 @@ from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import FRON
 from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.kinds.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
 from gitops_rollout.kinds.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
+from gitops_rollout.kinds.dynamograph.revision.budgets import without_budget
 from gitops_rollout.kinds.dynamograph.revision.controls import components_with_scaling_adapter, controls_of
 from gitops_rollout.kinds.dynamograph.revision.update_limits import read_rolling_limits
 from gitops_rollout.kinds.dynamograph.roles import normalize_roles
@@ -212,7 +213,7 @@ def component_templates(graph: GraphManifest) -> dict[str, tuple[Component, str]
     shared: Json = [without(graph.spec, left_out), hashed_annotations]
     components = graph.by_name()
     hashed_fields = {
-        name: without(normalize_roles(component.as_v1beta1), COMPONENT_CONTROLS)
+        name: without_budget(without(normalize_roles(component.as_v1beta1), COMPONENT_CONTROLS))
         for name, component in components.items()
     }
     workers: Json = {

@@ -57,5 +57,10 @@ OPEN_FAULTS = {
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable": 100032,
     "the pending pod of a Manual rollout takes the GPU of an evicted neighbour": 100049,
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable and a neighbour": 100144,
+    "small pending pods of a retried rollout take the GPUs of stable's larger evicted pod": 3000957,
+    "a round leaves too few GPUs for the next one, and the rollout waits with reduced capacity": 3000958,
+    "stable's smaller pods wait for a node after a newer commit has stopped a larger one": 3000532,
+    "a postponed revision in place keeps a protected replica after stable could not start": 3000698,
+    "an abort after a scale from zero moves traffic while both revisions load": 3000774,
 }
 """These still fail. `test_resizing.py` has further ones."""

@@ -3,8 +3,8 @@
 The operator applies a new budget without restarting pods, so it is a control. `controls["budgets"]` holds
 each component's override, reduced to its budget.
 
-Releases up to 0.6 recorded the budget in the revision's text. Such a budget is published until the controls
-have the key `budgets`, even an empty one.
+Releases before 0.6.0 recorded the budget in the revision's text. Such a budget is published until the
+controls have the key `budgets`, even an empty one.
 """
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
