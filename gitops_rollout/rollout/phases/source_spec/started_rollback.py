@@ -40,7 +40,7 @@ def _lasts(inputs: PlanInput, builder: PlanBuilder, held: Held, newest: Revision
         return state.candidate is not None and held.revision not in (state.stable, state.offered)
     is_unchanged = newest.digest == held.insteadOf
     is_vetoed = bool(vetoes.list_applying(inputs, builder, newest))
-    is_kept = is_unchanged and not held.temporary
+    is_kept = is_unchanged and (state.veto_of(newest.id) is not None or not held.temporary)
     is_stopping = held.revision == state.stable and state.offered is not None
     if is_kept or is_stopping or vetoes.list_holding(inputs, builder, newest):
         return True
