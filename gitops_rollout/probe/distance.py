@@ -110,12 +110,13 @@ def compare(stable: ScoredAnswers, candidate: ScoredAnswers, *, by_text: bool = 
     """Return None if too few prompts have evidence from both revisions."""
     differences = []
     recounted = []
+    usual = min(_find_largest_detour(stable), _find_largest_detour(candidate))
     for prompt in PROMPTS:
         old = stable.get(prompt)
         new = candidate.get(prompt)
         if not old or not new or not (old.sample if by_text else old.positions and new.positions):
             continue
-        distance = _measure_text(old, new) if by_text else _measure(old, new)
+        distance = _measure_text(old, new) if by_text else _measure(old, new, usual)
         differences.append(Difference(distance, prompt, old.sample, new.sample))
         if 0 != old.prompt_tokens != new.prompt_tokens != 0:
             recounted.append(distance)
@@ -242,23 +243,38 @@ def _identify(token: str) -> str:
     return fingerprint("" if _CONTROL_TOKEN.fullmatch(token) else token)[:4]
 
 
-def _measure(stable: ScoredAnswer, candidate: ScoredAnswer) -> float:
+def _measure(stable: ScoredAnswer, candidate: ScoredAnswer, usual_detour: float) -> float:
     moved = []
     for old, new in zip(stable.positions, candidate.positions, strict=False):
         moved.append(max(_lost_probability(old, new), _lost_probability(new, old)))
         if old.token != new.token:  # from here on, they continue different texts
-            is_unexplained = _has_other_sampler(old, new)
+            is_unexplained = _has_other_sampler(old, new, usual_detour)
             break
     else:  # the same tokens may be decoded differently
         is_unexplained = len(moved) == MAX_TOKENS and _measure_text(stable, candidate) > _TEXT_LIMIT
     return max(fmean(moved), _SAMPLER_DISTANCE * is_unexplained)
 
 
-def _has_other_sampler(old: _Position, new: _Position) -> bool:
-    """Return whether two tokens differ despite one clear favourite. Some engines report before sampling."""
+def _has_other_sampler(old: _Position, new: _Position, usual_detour: float) -> bool:
+    """Return whether two tokens differ despite one clear favourite. Some engines report before sampling.
+
+    If both samplers pass over favourites, as with a repeat penalty, rounding decides their close calls.
+    """
     favourites = {position.top[0][0] for position in (old, new)}
-    forgone = (position.top[0][1] - dict(position.top).get(position.token, 0) for position in (old, new))
-    return len(favourites) == 1 and max(forgone) > _TIE
+    return len(favourites) == 1 and max(_measure_detour(old), _measure_detour(new)) > 2 * usual_detour
+
+
+def _measure_detour(position: _Position) -> float:
+    """Return how much likelier the favourite was than the generated token, as a logarithm; 0 for a tie."""
+    best = position.top[0][1]
+    chosen = dict(position.top).get(position.token, 0)
+    return math.log(best / max(1, chosen)) if best - chosen > _TIE else 0
+
+
+def _find_largest_detour(answers: ScoredAnswers) -> float:
+    """An unlisted token is left out, because it may only be spelled differently."""
+    positions = (position for answer in answers.values() if answer for position in answer.positions)
+    return max((_measure_detour(each) for each in positions if each.token in dict(each.top)), default=0)
 
 
 def _measure_text(stable: ScoredAnswer, candidate: ScoredAnswer) -> float:

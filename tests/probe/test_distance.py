@@ -101,3 +101,17 @@ def test_stored_answers_are_restored_only_for_the_same_request():
     lines = distance.encode_answers(Api.CHAT, {PROMPTS[0]: None, **fresh})
     assert distance.decode_answers(Api.CHAT, [*lines, "", lines[0][:30]]) == fresh
     assert distance.decode_answers(Api.COMPLETIONS, lines) == {}
+
+
+def with_detours(count):
+    """Return answers in which the last prompts have the second likeliest token, as after a repeat penalty."""
+    detour = answers({"b": 0.3, "a": 0.6, "c": 0.05})
+    return answers(USUAL) | {prompt: detour[prompt] for prompt in PROMPTS[len(PROMPTS) - count :]}
+
+
+def test_a_sampler_that_only_the_candidate_has_is_a_change():
+    assert compare(with_detours(0), with_detours(3)).distance > LIMIT
+
+
+def test_close_calls_of_a_sampler_that_both_have_are_no_change():
+    assert compare(with_detours(1), with_detours(4)).distance == 0
