@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 
@@ -22,7 +23,8 @@ def warn_of_unsafe_defaults(policy: Policy, *, has_cluster: bool) -> Iterator[Pr
             "Write proof: Cluster, which waits until the count has another owner"
         )
         yield Problem(code="AUTOSCALER_LIMITS", message=message)
-    if policy.proof is Proof.MANUAL and policy.capacity.max_surge is not None:
+    limits_surge = policy.capacity.max_surge is not None and policy.strategy is not Strategy.RECREATE
+    if policy.proof is Proof.MANUAL and limits_surge:
         message = (
             "maxSurge suggests a full cluster, which Manual proof cannot see: another pod may take a "
             "freed GPU, and capacity then stays missing until you abort. Write proof: Cluster"
