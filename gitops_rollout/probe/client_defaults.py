@@ -9,7 +9,7 @@ from dataclasses import replace
 from enum import StrEnum
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, ProbeRequest
+from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.probe.conversation import Call, Conversation
 from gitops_rollout.probe.grading import is_word_salad
 from gitops_rollout.probe.remedies import advise_declaration
@@ -73,12 +73,8 @@ def compare_defaults(conversation: Conversation, model: str, warnings: list[str]
             events = _EVENTS_FOR_TEXT
             continue
         candidate.append(describe_defaults(pair.candidate))
-        counts = {
-            flaw: _count(flaw, stable, candidate) for flaw in _FLAWS if not probe.allows(_FLAWS[flaw][1])
-        }
-        flaw = max(counts, key=counts.__getitem__)
-        needed = len(_TOPICS) if flaw is _Mark.GARBLED else _NEEDED
-        if counts[flaw] >= needed:
+        missing = _count_missing(probe, stable, candidate)
+        if flaw := next((flaw for flaw, count in missing.items() if count <= 0), None):
             description, change = _FLAWS[flaw]
             if flaw is _Mark.CUT:
                 description += f" after {pair.candidate.tokens} tokens" * pair.candidate.is_cut_off
@@ -88,9 +84,10 @@ def compare_defaults(conversation: Conversation, model: str, warnings: list[str]
                 f'"{prompt}"', "" if pair.stable.is_stand_in else _show(pair.stable), _show(pair.candidate)
             )
             return Finding(Answer.NO, f"{subject}, the candidate {description}{remedy}", answers=(sample,))
-        if not counts[flaw] or counts[flaw] + len(_TOPICS) - len(candidate) < needed:
+        possible = [flaw for flaw, count in missing.items() if count <= len(_TOPICS) - len(candidate)]
+        if not possible:
             return None
-        events = _EVENTS if flaw is _Mark.CUT else _EVENTS_FOR_TEXT
+        events = _EVENTS if _Mark.CUT in possible else _EVENTS_FOR_TEXT
     return None
 
 
@@ -115,11 +112,22 @@ def describe_defaults(reply: Reply) -> _Marks:
     return frozenset(mark for mark, applies in marks.items() if applies)
 
 
+def _count_missing(probe: Probe, stable: Sequence[_Marks], candidate: Sequence[_Marks]) -> dict[_Mark, int]:
+    """Return each flaw that the candidate has shown, with the further answers that would confirm it."""
+    missing = {}
+    for flaw, (_, change) in _FLAWS.items():
+        if not probe.allows(change) and (count := _count(flaw, stable, candidate)):
+            missing[flaw] = (len(_TOPICS) if flaw is _Mark.GARBLED else _NEEDED) - count
+    return missing
+
+
 def _count(flaw: _Mark, stable: Sequence[_Marks], candidate: Sequence[_Marks]) -> int:
     """Count the candidate's answers with a flaw; 0 unless stable has shown that it does better."""
     flawed = [marks for marks in candidate if flaw in marks]
     if flaw is _Mark.CUT:
         return sum(any(_is_cut_sooner(old, new) for old in stable) for new in flawed)
+    if flaw is _Mark.GARBLED and flawed:  # an engine may fail or stall on bytes that it cannot decode
+        flawed += [marks for marks in candidate if _Mark.SERVED not in marks][:_NEEDED]
     if flaw is _Mark.BUFFERED:  # a long answer that is held back may not arrive in time at all
         flawed += [marks for marks in candidate if _Mark.LATE in marks]
         return len(flawed) if all(_Mark.FLOWING in marks for marks in stable) else 0

@@ -10,7 +10,7 @@ from gitops_rollout.probe.questions import PLAIN_TEXTS, SAME_PROMPT
 from gitops_rollout.probe.remedies import advise_setting, choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.probe.vector_texts import Batch, list_batches
-from gitops_rollout.probe.vectors import find_drift, find_score_drift
+from gitops_rollout.probe.vectors import REPEATED_INDEX, find_drift, find_score_drift
 from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _TRIES = 3
@@ -78,6 +78,8 @@ class VectorComparer:
                 return pair, None
             if not (problem := self._describe_problem(batch, pair)):
                 return pair, None
+            if pair.candidate.vectors is not None and pair.candidate.vectors.flaw == REPEATED_INDEX:
+                break  # the cache that causes it would have all texts next time
         subject = self._subject(api) + (f", for {batch.label}" if self.samples else "")
         samples = (_show(batch.label, pair),)
         reason = f"{subject}: the candidate {problem}"

@@ -13,6 +13,7 @@ from gitops_rollout.rollout.state.stable_answers import Vectors
 
 _SKETCH_LENGTH = 128
 _TEXT_SKETCH_LENGTH = 64
+REPEATED_INDEX = "several vectors with the same index"
 _MAX_ENTRIES = 16
 _MIN_SIMILARITY = 0.95
 """A sound quantisation stays above this cosine, and another model or pooling falls below it."""
@@ -37,7 +38,7 @@ def read_embeddings(entries: Sequence[Json]) -> Vectors:
     if not all(vectors):
         flaw = "no vector"
     elif 1 < len({str(at(entry, "index")) for entry in entries}) < len(entries):  # some servers count none
-        flaw = "several vectors with the same index"
+        flaw = REPEATED_INDEX
     elif not all(map(math.isfinite, chain(*vectors))):
         flaw = "vectors with null, NaN or infinite values"
     elif any(len(vector) != length for vector in vectors):

@@ -78,6 +78,12 @@ HARMFUL = {
     "parts refused": (Chat(), {"intercept": refusing('"text"')}, "failed", "a list of content parts"),
     "stop sequence": (Chat(), {"obeys_stop": False}, "failed", "ignores stop sequences"),
     "temperature": (Chat(), {"temperature": 2}, "failed", "check its default temperature"),
+    "temperature, and undecodable tokens": (
+        Chat(),
+        {"temperature": 2, "intercept": refusing("a lost dog", 500)},
+        "failed",
+        "check its default temperature",
+    ),
     "token limit": (Chat(), {"token_limit": 256}, "failed", "cuts answers off after 256 tokens"),
     "lower token limit": (Chat(token_limit=200), {"token_limit": 32}, "failed", "tokenLimit"),
     "no sampling": (Chat(), {"obeys_temperature": False}, "changed", "the same answer at temperature 1"),
