@@ -109,7 +109,7 @@ class Reader:
         self.warnings += vectors.warnings
         if drift := vectors.changes.get(Api.RERANK):
             self.changes.append(f"the scores of {name} differ from stable's ({drift})")
-        elif drift := vectors.changes.get(Api.EMBEDDINGS):
+        if drift := vectors.changes.get(Api.EMBEDDINGS):  # vLLM also reranks with an embedder
             self.vectors_changed = True
             warning = f"the vectors of {name} are not comparable with stable's ({drift})"
             self.warnings.insert(0, f"{warning}, so stored indexes must be rebuilt")

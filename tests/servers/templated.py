@@ -119,9 +119,11 @@ class Encoder(Server):
     split: Callable = str.split
     head: Callable = float
     number: Callable = int
+    also_reranks: bool = False
+    """As vLLM's embedders do."""
 
     def answer(self, path, body):
-        if path != self.path:
+        if path != self.path and not (self.also_reranks and "query" in body):
             return refuse(501, "not supported")
         given = body.get("documents") or body["input"]
         texts = [self.split(text)[: self.context] for text in ([given] if isinstance(given, str) else given)]

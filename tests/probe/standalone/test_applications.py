@@ -110,6 +110,12 @@ HARMFUL = {
         "fit only stable's",
     ),
     "accents": (Encoder(), {"split": lose_accents}, "changed", "indexes must be rebuilt"),
+    "vectors and scores": (
+        Encoder(also_reranks=True),
+        {"split": lose_accents, "head": lambda score: -score},
+        "changed",
+        "indexes must be rebuilt",
+    ),
     "indices": (Encoder(), {"number": lambda index: min(index, 14)}, "failed", "the same index"),
     "long text refused": (
         Encoder(),
