@@ -60,11 +60,6 @@ _NOTES = {
         "the Service selects stable, so the candidate stops: only that closes its clients' connections",
     ),
 }
-_PARTITION_CHANGES = {
-    Partition.PROTECT: stable_capacity.protect_replicas,
-    Partition.BEGIN_RETURN: stable_capacity.restore_replicas,
-    Partition.CONTINUE_RETURN: stable_capacity.continue_restoring,
-}
 
 
 def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -102,9 +97,15 @@ def _publish(inputs: PlanInput, builder: PlanBuilder, before: Allocation, step: 
             weight=step.move.weight, candidate=builder.state.candidate, obstacle=obstacle
         )
         builder = builder.note(code, message)
+    partition = Partition.KEEP if builder.state.graphs else step.partition
+    # The first return is sized from the replicas that have not run the candidate, before any wait.
+    if partition is Partition.PROTECT:
+        builder = stable_capacity.protect_replicas(inputs, builder)
+    elif partition is Partition.BEGIN_RETURN:
+        builder = stable_capacity.restore_replicas(inputs, builder)
     builder = builder.with_abort(step.abort)
-    if step.partition is not Partition.KEEP and not builder.state.graphs:
-        builder = _PARTITION_CHANGES[step.partition](inputs, builder)
+    if partition is Partition.CONTINUE_RETURN:
+        builder = stable_capacity.continue_restoring(inputs, builder)
     return publish_return(inputs.kind, builder, before, step.move)
 
 
