@@ -6,7 +6,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.rollout.phases import unattended
 from gitops_rollout.rollout.phases.source_spec import spec_changes, succession
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.abort import Abort
 from gitops_rollout.simulate.actors import service
 from gitops_rollout.simulate.mistakes import Mistake
 from tests.simulate.support import mistake_sweep as sweep
@@ -51,8 +51,8 @@ UNATTENDED_MUTATIONS = {
         script=lambda name: sweep.commit_next_version(sweep.moments(name)[-1]),
     ),
     "a newer revision has an abort's deadline": Mutation(
-        State,
-        "is_superseded",
+        Abort,
+        "waits_without_deadline",
         lambda _real: False,
         SENTENCES["new-commit-is-no-emergency"],
         "init",
@@ -60,7 +60,7 @@ UNATTENDED_MUTATIONS = {
     ),
     "a revision that may not start ends a running rollout": Mutation(
         succession,
-        "_find_start_hold",
+        "find_start_hold",
         _returns(None),
         SENTENCES["held-revision-displaces-nothing"],
         "init",

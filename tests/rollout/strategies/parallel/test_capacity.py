@@ -224,7 +224,7 @@ def test_a_candidate_that_fails_most_requests_is_not_capacity():
 
 def test_force_hurries_an_abort():
     stage = offered(SURGE_ONE).until(1, 4, 100).run_command(Command.ABORT)
-    assert "--force" in stage.refusal(Command.ABORT)
+    assert stage.run_command(Command.ABORT).split == (4, 4, 75)
     assert stage.run_command(FORCE).split == (4, 4, 0)
 
 
