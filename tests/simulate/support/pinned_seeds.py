@@ -62,5 +62,9 @@ OPEN_FAULTS = {
     "stable's smaller pods wait for a node after a newer commit has stopped a larger one": 3000532,
     "a postponed revision in place keeps a protected replica after stable could not start": 3000698,
     "an abort after a scale from zero moves traffic while both revisions load": 3000774,
+    "an abort moves traffic to a loading stable after the candidate's last pod was evicted": 3002295,
+    "a graph that has never served gives way to an evicted pod without its order of shutdown": 3002755,
+    "a revision becomes stable despite a suspension": 3002806,
+    "an outage lasts for two loads where the policy needs one": 3002706,
 }
 """These still fail. `test_resizing.py` has further ones."""
