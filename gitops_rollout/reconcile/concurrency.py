@@ -108,7 +108,7 @@ def _take_turns(  # noqa: PLR0913
         )
         contender = _as_contender(key, decision)
         contenders += [contender] if contender else []
-        if contender and (contender.needs_turn or (pods and may_make_room(contender) and pods.pending)):
+        if contender and (contender.needs_turn or (pods and may_make_room(contender))):
             deferred.append((contender, (location, decision)))
         else:
             yield key, (location, decision)

@@ -370,6 +370,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     missing = advance.missing_facts(inputs, builder, gate)
     # Room is checked throughout a drain, so that replicas which must stay get their traffic back at once.
     is_ready = gate_timing.may_open and all(fact.type is FactType.DRAINED for fact in missing)
+    room = _find_room_use(inputs, builder, gate if is_ready else None)
     return Plan(
         state=state,
         approved=builder.approved,
@@ -396,7 +397,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
-        room=_find_room_use(inputs, builder, gate if is_ready else None),
+        room=replace(room, awaits_drain=True) if room.replaced and missing and is_ready else room,
     )
 
 

@@ -23,7 +23,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.validation.names import _workload_stem
 from gitops_rollout.reconcile.rules.contender import Contender
 from gitops_rollout.rollout.phases.observation.health import SCHEDULING_DELAY
-from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.rollout.state.room import BlockedRound, Shortage
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes
@@ -43,6 +43,8 @@ class MissingReplica:
     key: WorkloadKey
     pods: frozenset[PodId]
     since: str
+    round: BlockedRound | None = None
+    """Set instead of `pods` if the replica is not created until there is room for it."""
 
 
 @dataclass(frozen=True)

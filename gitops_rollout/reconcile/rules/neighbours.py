@@ -4,11 +4,15 @@ That workload may be at rest, and so have no plan. Its pending pods are therefor
 one request in a pass that has a canary. Only if there are any is the scheduler's queue simulated, with and
 without the canaries' spare pods: those beyond the size of their workloads.
 
+A rollout between two rounds counts too. If it replaces small replicas by larger ones, one round leaves GPUs
+unused that the next needs, and a canary may have taken them.
+
 Those pods drain before they stop. A workload that will get their GPUs, or those of any other draining
 revision, learns of that through `CapacityWait.freed_by`, so that it does not give up meanwhile.
 """
 
 from bisect import bisect_left
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -21,7 +25,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.nodes import is_active, node_of
-from gitops_rollout.cluster.observe.room.placement import Ledger
+from gitops_rollout.cluster.observe.room.placement import Demand, Ledger
 from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
 from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.registry import workload_ref
@@ -31,6 +35,7 @@ from gitops_rollout.reconcile.rules.managed_pods import ManagedPods, MissingRepl
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, Surroundings
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.inputs import PlanInput
+from gitops_rollout.rollout.state.room import BlockedRound
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
 _MAX_WITHDRAWN = 10
@@ -50,11 +55,12 @@ def make_room_for_neighbours(
     rollouts = [*filter(may_make_room, contenders)]
     is_awaited = any(contender.waits for contender in contenders)
     freeing = [contender for contender in contenders if is_awaited and contender._is_freeing_room(now)]
-    if not (rollouts or freeing) or not pods.pending:
+    blocked = _list_blocked_rounds(contenders, now)
+    if not (rollouts or freeing) or not (blocked or pods.pending):
         return {}
     waiting = {key for key, _ in pods.pending}
     spare = {rollout.key: pods.list_spare(rollout) for rollout in contenders if rollout.key in waiting}
-    missing = [*pods.find_missing(spare, now)]
+    missing = [*pods.find_missing(spare, now), *blocked]
     if not missing:
         return {}
     spare |= {other.key: pods.list_spare(other) for other in rollouts + freeing if other.key not in spare}
@@ -76,10 +82,20 @@ def make_room_for_neighbours(
     if not placed:
         return holds
     # A pod that stays pending beside free GPUs lacks something else, so the wait for it is short.
-    queued = [rollout for rollout in postponed if leaving or rollout.idle_time(now) < PATIENCE]
+    is_freeing = bool(leaving) or any(rollout._has_terminating_pods for rollout in postponed)
+    queued = [rollout for rollout in postponed if is_freeing or rollout.idle_time(now) < PATIENCE]
     names = tuple(sorted({workload_ref(replica.key) for replica in placed}))
     hold = Hold(HoldKind.CAPACITY, f"its turn: its GPUs are needed to serve {first_few(names)}", names)
     return holds | {rollout.key: hold for rollout in leaving + queued}
+
+
+def _list_blocked_rounds(contenders: Sequence[Contender], now: datetime) -> list[MissingReplica]:
+    """Return the next round of each rollout that has begun without spare pods, and finds the nodes full."""
+    return [
+        MissingReplica(rollout.key, frozenset(), format_timestamp(now), rollout.room.blocked)
+        for rollout in contenders
+        if rollout.room.blocked and rollout.state.runs_candidate and not may_make_room(rollout)
+    ]
 
 
 def _announce_freed_room(
@@ -113,6 +129,7 @@ def _observe_with_freed_room(inputs: PlanInput, surroundings: Surroundings) -> t
     if hold is None:
         return surroundings.observe(inputs)
     desired = replace(inputs.desired, holds=tuple(other for other in inputs.desired.holds if other != hold))
+    desired = replace(desired, is_room_coming=True)
     inputs, _ = surroundings.observe(replace(inputs, desired=desired))
     observed = inputs.observation.capacity_waits
     waits = {revision: replace(wait, freed_by=hold.subject) for revision, wait in observed.items()}
@@ -193,4 +210,14 @@ class _SchedulerQueue:
             if gone.isdisjoint(members) and (after := ledger.place(rival.demands)):
                 ledger = after
                 placed |= members
-        return {replica for replica in self._missing if replica.pods <= placed}
+        found = {replica for replica in self._missing if replica.round is None and replica.pods <= placed}
+        for replica in self._missing:
+            if replica.round is not None and (after := self._place_round(ledger, replica.round)):
+                ledger = after
+                found.add(replica)
+        return found
+
+    def _place_round(self, ledger: Ledger, blocked: BlockedRound) -> Ledger | None:
+        stopped = (self._running[pod] for pod in blocked.stopped if pod in self._running)
+        demands = (Demand(Counter(dict(pod.amounts)), pod.nodes) for pod in blocked.started)
+        return ledger.without(stopped, self._queues).place(demands)

@@ -79,6 +79,7 @@ def guard_room(
             note = Problem(code="WAITING_FOR_ROOM", message=f"no pod stops: it waits for {hold}")
             blocking = () if forecast.misfit else _name_unlabelled_pods(forecast)
             room = replace(room, obstacle=obstacle, shortage=forecast.shortage, blocking_pods=blocking)
+            room = replace(room, blocked=forecast.blocked, has_given_up=held.room.has_given_up)
             return replace(held, room=room, notes=(*held.notes, note), watches_cluster=True)
     notices = [_describe_closing(inputs, planned, successor, pods)]
     if (

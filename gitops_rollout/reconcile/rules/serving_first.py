@@ -46,9 +46,12 @@ def _hold_stops(rivals: Sequence[Contender], stopping: list[Contender], now: dat
     pending = [rival for rival in rivals if any(not wait.stopping_pods for wait in rival.waits)]
     for rival in stopping:
         # A forecast has judged the pending pods already, and knows their sizes.
-        ahead = unseen + pending if rival.room.check is RoomCheck.UNCHECKED else unseen
-        if rival.room.needs_free_gpus:
-            ahead = ahead + [other for other in rivals if _claims_free_gpus(other, rival, now)]
+        ahead = [*pending] if rival.room.check is RoomCheck.UNCHECKED else []
+        # A hold starts a drain again, and the pods that are unseen now will be seen before it ends.
+        if not rival.room.awaits_drain:
+            ahead += unseen
+            if rival.room.needs_free_gpus:
+                ahead += [other for other in rivals if _claims_free_gpus(other, rival, now)]
         if others := [other for other in ahead if other is not rival]:
             yield rival.key, hold_behind(others, HoldKind.ROOM)
 

@@ -163,6 +163,8 @@ class Desired:
     may_be_unread: bool = False
     """Whether its HELD spec may be in a file or a chart that cannot be read now."""
     order: PipelineOrder | None = field(default=None, compare=False)
+    is_room_coming: bool = False
+    """Whether other rollouts are freeing the GPUs that its pods or its next round lack."""
 
     @property
     def all_holds(self) -> tuple[Hold, ...]:

@@ -30,6 +30,23 @@ class QueuedPod:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class PodRequest:
+    """One pod's resources, and the names of the nodes that it may use."""
+
+    amounts: tuple[tuple[str, int], ...]
+    nodes: frozenset[str]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BlockedRound:
+    """A round whose new pods need more room than its old ones free and the nodes have left."""
+
+    stopped: frozenset[tuple[str, str]]
+    """The old pods, by namespace and name."""
+    started: tuple[PodRequest, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RoomForecast:
     """The prospects of a successor if serving pods stopped now. The default means that it would get room."""
 
@@ -42,3 +59,5 @@ class RoomForecast:
     """The kind of obstacle, if there is one."""
     unchecked: str = ""
     """Why nothing is known, such as a missing permission."""
+    blocked: BlockedRound | None = None
+    """Set if the nodes are too full, so that the end of other pods could help."""

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.rollout.state.room import BlockedRound, Shortage
 
 
 class RoomCheck(StrEnum):
@@ -29,12 +29,16 @@ class RoomUse:
     """Whether the successors need more GPUs than those replicas free."""
     leaves_gap: bool = False
     """Whether the successors are created only after those replicas have gone."""
+    awaits_drain: bool = False
+    """Whether those replicas have lost their traffic, but may not stop yet."""
     check: RoomCheck = RoomCheck.UNCHECKED
     obstacle: str = ""
     """Why the successor would get no room, as a clause, while that holds the gate."""
     shortage: Shortage = Shortage.UNKNOWN
     blocking_pods: tuple[str, ...] = ()
     """If the only obstacle is pending pods: those without the service's labels, as `namespace/name`."""
+    blocked: BlockedRound | None = None
+    """The round, if the obstacle is that the nodes are too full."""
     adds_pods: bool = False
     """Whether it starts pods without freeing room for them. False while it waits for a person."""
     merges_itself: bool = False

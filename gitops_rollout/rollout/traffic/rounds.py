@@ -183,7 +183,7 @@ def is_controller_surging(inputs: PlanInput, builder: PlanBuilder) -> bool:
     stable = builder.history.get(state.stable)
     if inputs.kind.splits or not builder.rolling_out or stable is None:
         return False
-    counts = inputs.kind.written_counts(state.accepted.controls)
+    counts = inputs.kind.written_counts(controls_of(inputs.kind, state, state.stable))
     ready = inputs.observation.serving_replicas.get(state.stable, {})
     workers = [name for name, role in inputs.kind.roles(stable.text).items() if role != "router"]
     return bool(workers) and all(name in counts and ready.get(name, 0) >= counts[name] for name in workers)

@@ -244,7 +244,9 @@ class Fleet:
         kinds = {member.key: member.world.source.kind for member in self.members}
         specs = {member.key: member.world.source_state.desired.spec for member in self.members}
         cluster = ClusterObserver(lambda: _FleetView(self.members))
-        return turns.assign_turns(contenders, self.now, ManagedPods(cluster, kinds, specs) if queue else None)
+        is_short = queue or any(contender.room.blocked for contender in contenders)
+        pods = ManagedPods(cluster, kinds, specs) if is_short else None
+        return turns.assign_turns(contenders, self.now, pods)
 
     def _wait(self, until):
         for member in self.members:

@@ -52,7 +52,7 @@ from gitops_rollout.kinds.pod_sets import list_pod_sets
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.kinds.values import read_count
-from gitops_rollout.rollout.state.room import QueuedPod, RoomForecast, Shortage
+from gitops_rollout.rollout.state.room import BlockedRound, PodRequest, QueuedPod, RoomForecast, Shortage
 
 _KAI_QUEUE = "kai.scheduler/queue"
 _HIGHEST_PRIORITY = 10**9
@@ -328,9 +328,14 @@ class _Round:
             misfit = f"a pod needs {amount} {short}, and no node that it may use would have that much free"
         else:
             misfit = "its pods need more room than stable's would free, and the nodes have too little besides"
-        return RoomForecast(
-            misfit=misfit, remedy="Free or add nodes that fit its pods, or correct their spec"
+        blocked = BlockedRound(
+            stopped=frozenset((namespace_of(pod), name_of(pod)) for pod in self._stopped),
+            started=tuple(
+                PodRequest(amounts=tuple(pod.amounts.items()), nodes=pod.nodes) for pod in unscaled
+            ),
         )
+        remedy = "Free or add nodes that fit its pods, or correct their spec"
+        return RoomForecast(misfit=misfit, remedy=remedy, blocked=blocked)
 
     def _judge_rivals(self) -> RoomForecast:
         rivals = [

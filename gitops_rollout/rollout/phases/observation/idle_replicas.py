@@ -34,7 +34,8 @@ def reuse_last_replicas(inputs: PlanInput, builder: PlanBuilder, gate: Gate | No
     is_idle = state.published.weight == 100 and not state.published.diverted and not is_stable_unbound(state)
     if gate is None or not is_idle or not rounds.count_replaced(inputs.kind, builder.history, state, gate):
         return None
-    hold = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or inputs.desired.find_hold(HoldKind.ROOM)
+    room = None if inputs.desired.is_room_coming else inputs.desired.find_hold(HoldKind.ROOM)
+    hold = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or room
     is_held = hold is not None and hold == timing.gate_timing(inputs, builder, gate).hold
     if not is_held and not _has_failed_check(inputs, builder, gate):
         return None
