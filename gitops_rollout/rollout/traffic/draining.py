@@ -9,14 +9,15 @@ from datetime import datetime
 from gitops_rollout.rollout.allocation import abort as machine
 from gitops_rollout.rollout.allocation.abort import Partition, Remark, Step
 from gitops_rollout.rollout.allocation.model import Action, Allocation, Move
-from gitops_rollout.rollout.allocation.observe import find_room_hold, is_stable_blocked
-from gitops_rollout.rollout.allocation.publish import publish_return, publish_traffic
+from gitops_rollout.rollout.allocation.observe import find_room_hold, is_stable_blocked, observe
+from gitops_rollout.rollout.allocation.publish import publish_return, publish_split, publish_traffic
 from gitops_rollout.rollout.state.abort import Cause, Stage, write_wait
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.clocks import last_progress, traffic_changed
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.traffic import stable_capacity
 from gitops_rollout.rollout.traffic.lost_workers import restore_lost_workers
 from gitops_rollout.rollout.traffic.observe_abort import has_late_requests, observe_abort, observe_route
@@ -64,7 +65,7 @@ _NOTES = {
 
 def drain_abandoned_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Take the next step of an abort, or of a rollout's drain."""
-    builder = _correct_traffic_clock(inputs, builder)
+    builder = _record_sole_server(inputs, _correct_traffic_clock(inputs, builder))
     if builder.state.abort.stage is Stage.NONE and not has_late_requests(inputs, builder):
         return builder
     builder = _record_start(inputs, _undo_traffic_increase(builder))
@@ -116,6 +117,18 @@ def _correct_traffic_clock(inputs: PlanInput, builder: PlanBuilder) -> PlanBuild
     if moved_at and parse_timestamp(moved_at) > inputs.now + builder.limits.drain:
         return builder.with_state(since=replace(since, traffic=format_timestamp(inputs.now)))
     return builder
+
+
+def _record_sole_server(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Without a route, a candidate that serves alone has all traffic, as after a scale from zero."""
+    previous, state = builder.previous, builder.state
+    if state.abort.cause is Cause.NONE or previous is None or not previous.runs_candidate:
+        return builder
+    if not previous.runs_without_stable or not sizing.is_unrouted(inputs.kind, state):
+        return builder
+    now = observe(inputs, builder)
+    is_alone = now.candidate.capacity and not now.stable.capacity
+    return publish_split(builder, 100) if is_alone else builder
 
 
 def _undo_traffic_increase(builder: PlanBuilder) -> PlanBuilder:

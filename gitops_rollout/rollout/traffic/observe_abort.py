@@ -134,7 +134,7 @@ def _observe_candidate(inputs: PlanInput, builder: PlanBuilder) -> CandidateFact
     # Without a route, unready pods get no requests, and removing the ready ones would cost capacity.
     is_useful = sizing.is_unrouted(inputs.kind, state) and any(observation.request_replicas(name).values())
     return CandidateFacts(
-        is_needed=stable_capacity.is_candidate_needed(inputs, builder),
+        is_needed=stable_capacity.is_candidate_needed(inputs, builder) or _recovers_first(inputs, builder),
         is_short=not is_useful and observation.answer_to(Fact(FactType.ROUTABLE, name)) is Answer.NO,
         blocks_return=broken_replicas.must_move_traffic(inputs, builder),
         may_be_loading=stable_capacity.awaits_unseen_load(inputs, builder),
@@ -143,6 +143,26 @@ def _observe_candidate(inputs: PlanInput, builder: PlanBuilder) -> CandidateFact
         capacity=Fraction()
         if name in observation.unreachable
         else observe(inputs, builder).candidate.capacity,
+    )
+
+
+def _recovers_first(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether a candidate that had all traffic reloads lost pods, and began to before stable did."""
+    state, observation = builder.state, inputs.observation
+    has_failed = state.abort.cause in (Cause.FAILED, Cause.FORCED)
+    if has_failed or state.published.weight != 100 or state.stable in observation.capacity_waits:
+        return False
+    if state.candidate in observation.unreachable:
+        return False
+    pods = observation.observed_pods or ()
+    unready = [pod for pod in pods if pod.state not in (PodState.READY, PodState.TERMINATING)]
+    own = [pod for pod in unready if state.candidate in pod.revisions]
+    stable_began = max((pod.since for pod in unready if state.stable in pod.revisions), default="")
+    return bool(own) and all(
+        pod.state is PodState.STARTING
+        and not (pod.restarts or pod.has_lost_readiness)
+        and "" < pod.since < stable_began
+        for pod in own
     )
 
 

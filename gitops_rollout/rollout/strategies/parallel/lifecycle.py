@@ -92,6 +92,8 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     shrank_stable = builder.approved is not None and "stable" in builder.approved.allows
     if approved == gates.DRAINED and (shrank_stable or not approved_indexes):
         return builder
+    if state.lostStable and approved is not None and approved not in names:
+        return builder  # the rest of that step is skipped, but its replicas may be the first to serve
     bounds = replica_bounds(inputs.kind, builder.history, state)
     # Find the partition of the published or the approved step, whichever is later. With neither, the
     # candidate gets no replicas.
