@@ -454,6 +454,9 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
     advancing = old.candidate is not None and old.candidate == new.candidate == old.offered == new.offered
     if not advancing or everything_approved(change.kind, old):
         return ""
+    # A resized workload has a single step, but not while it has no replicas.
+    if old.published.step == new.published.step and everything_approved(change.kind, new):
+        return ""
     before, after = (change.kind.counts(state.accepted.controls) for state in (old, new))
     for name in before.keys() & after.keys():
         on_candidate_before = before[name] - (old.partition or {}).get(name, 0)

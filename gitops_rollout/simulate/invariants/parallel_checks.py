@@ -34,7 +34,7 @@ from gitops_rollout.simulate.invariants.commit_checks import (
     routed_share,
 )
 from gitops_rollout.simulate.invariants.replica_sizes import count_full_size, weigh_stable_replica
-from gitops_rollout.simulate.invariants.step_checks import format_share
+from gitops_rollout.simulate.invariants.step_checks import aborts_during_outage, format_share
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
 from gitops_rollout.timeline.rows import ReplicaCount
 
@@ -288,10 +288,10 @@ def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) ->
     return f"{router.component} of {router.graph} discovers {worker}"
 
 
-def every_component_serves(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def every_component_serves(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that a revision with traffic has at least one ready replica of each component."""
     state, serving_replicas = after.state, after.serving_counts
-    if state is None:
+    if state is None or aborts_during_outage(before, after):
         return ""
     for revision in sorted(after.traffic_split.revisions & after.ledger.approved_revisions):
         names = _routed_components(after, state, revision)

@@ -35,6 +35,10 @@ def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) 
         return
     if meter.capacity >= 1 or world.loading.ready_at or world.scheduler.terminating:
         world.meter = replace(meter, idle=timedelta(), spent={})
+        if meter.capacity < 1 and world.scheduler.pending and _has_outsider_come(world):
+            # A pod that still waits for the outsider's GPUs is ready that much later than those which load.
+            lost = meter.excused.get(Excuse.ROOM_TAKEN, timedelta()) + (until - world.now)
+            world.meter = replace(world.meter, excused={**meter.excused, Excuse.ROOM_TAKEN: lost})
         world.judge(_KEEPS_CAPACITY)
         return
     wait = until - world.now

@@ -116,8 +116,22 @@ def _is_published(snapshot: WorldSnapshot, revision: str) -> bool:
     return snapshot.kind.parallel is None or (graph is not None and graph.stage != "named")
 
 
-def requests_find_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def aborts_during_outage(before: WorldSnapshot, after: WorldSnapshot) -> bool:
+    """Return whether an abort has no revision that serves, so that no route would be better than another.
+
+    The tick in which the outage begins is judged as usual, and `capacity-is-kept` judges its length.
+    """
+    state = after.state
+    if state is None or not state.phase.abandons_candidate:
+        return False
+    revisions = (state.stable, state.candidate)
+    return not any(snapshot.can_serve(revision) for snapshot in (before, after) for revision in revisions)
+
+
+def requests_find_pods(before: WorldSnapshot, after: WorldSnapshot) -> str:
     """Check that every revision with traffic has a pool that selects a ready pod."""
+    if aborts_during_outage(before, after):
+        return ""
     for shares in (after.traffic_split.plain, after.traffic_split.marked):
         lost = _describe_unserved(after, shares)
         if lost:

@@ -30,6 +30,8 @@ def doubt_holds_rollout(change: CommitChange) -> str:
     if not cause or change.before.has_merged_gate or change.states is None:
         return ""
     old, new = change.states
+    if old.offered in old.stables:
+        return ""  # a rollback is needed most when other things are broken
     if old.stable != new.stable:
         return f"{new.stable} becomes stable despite {cause}"
     if new.phase is not RolloutPhase.ROLLING_OUT or new.held:
