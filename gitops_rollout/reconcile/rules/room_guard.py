@@ -55,9 +55,11 @@ def guard_room(
 ) -> Plan:
     """Return `planned` with notices for its reviewer, or the plan under a hold."""
     state = planned.state
-    if cluster is not None and (before.is_superseded or state.is_superseded):
+    is_superseded = before.is_superseded or state.is_superseded
+    if cluster is not None and (is_superseded or _drains_for_successor(before, state)):
         hold = _find_return_hold(inputs, before, planned.history, cluster)
-        return planned if hold is None else replan(inputs.with_holds(hold))
+        if hold is not None or is_superseded:
+            return planned if hold is None else replan(inputs.with_holds(hold))
     if not planned.room.replaced or state.offered is None:
         return planned
     is_repair = inputs.observation.answer_to(Fact(FactType.ROUTABLE, before.candidate or "")) is Answer.NO
@@ -103,6 +105,13 @@ def guard_room(
         checklist=(*planned.checklist, *filter(None, notices)),
         watches_cluster=planned.watches_cluster or cluster is not None,
     )
+
+
+def _drains_for_successor(before: State, after: State) -> bool:
+    """Return whether a plan takes the traffic from replicas in place, so that a newer revision gets them."""
+    is_replaced = before.phase is RolloutPhase.ROLLING_OUT and after.phase is RolloutPhase.REPLACING
+    is_routine = after.held is None and not gates.targets_former_stable(after)
+    return is_replaced and is_routine and before.published.has_traffic and not is_parallel(before.strategy)
 
 
 def _needs_free_gpus(inputs: PlanInput, planned: Plan, successor: Spec) -> bool:

@@ -52,10 +52,10 @@ FOUND_FAULTS = {
     "a loading candidate was stopped when stable was lost": 3002755,
     "a woken revision without a route stopped before stable had loaded": 900238,
     "an abort moved traffic from a reloading candidate to a stable that loaded later": 3000774,
+    "a newer commit in place drained a replica whose GPU a pending pod would take": 900091,
 }
 
 OPEN_FAULTS = {
-    "a newer commit in place returns a drained replica to stable, and a pending pod takes its GPU": 900091,
     "the replica of a header step stays idle during the next round, which costs one more round": 900169,
     "an eviction during the drain of the last round starts that drain again": 900755,
     "a replica in place stays idle at a header step while the window is closed": 900269,

@@ -366,10 +366,12 @@ def _why_rollout_ends_first(inputs: PlanInput, builder: PlanBuilder, state: Stat
         return f"{message}, because stable cannot take the traffic back. {remedy}"
     if why := succession.why_successor_waits(inputs, builder, state, wanted):
         return why
-    if not pacing.returns_in_rounds(inputs.kind, builder.history, state):
+    is_serving = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is Answer.YES
+    if pacing.returns_in_rounds(inputs.kind, builder.history, state):
+        if not is_serving:
+            return f"the new revision waits until the replicas of this round are ready. {remedy}"
+    elif not is_serving or not strategy_of(inputs.kind).one_object or succession.is_failing(state):
         return ""
-    if inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate or "")) is not Answer.YES:
-        return f"the new revision waits until the replicas of this round are ready. {remedy}"
     hold = inputs.desired.find_hold(HoldKind.ROOM)
     return f"the new revision waits for {hold}. {remedy}" if hold is not None else ""
 
