@@ -105,8 +105,15 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
     def die(self, uid: int) -> None:
         for ordinal, group in list(self.groups.items()):
             if group.uid == uid:
-                self._dead[ordinal] = group.made_from
+                self._dead[self._find_replacement(ordinal)] = group.made_from
                 self._delete(ordinal, DeathCause.DIED)
+
+    def _find_replacement(self, ordinal: int) -> int:
+        """Return the ordinal of a dead group's replacement. One beyond the count comes back in a gap."""
+        replicas = self._desired.replicas if self._desired is not None else 0
+        if ordinal < replicas or not self.version.ordinals_stay:
+            return ordinal
+        return min(set(range(replicas)) - self.groups.keys() - self._dead.keys(), default=ordinal)
 
     def tidy(self) -> bool:
         """Delete a group that an upgrade left with the right revision name but another template's pods."""

@@ -143,6 +143,10 @@ def test_a_run_with_a_known_fault_finds_nothing(policy: str, faults: str, seed: 
     assert run_findings(policy, faults, seed) == []
 
 
+def test_the_death_of_a_group_beyond_a_gap_is_not_blamed_on_the_service() -> None:
+    assert run_findings("observed", "some", 34) == []
+
+
 def test_equal_seeds_give_equal_runs() -> None:
     first, again = (run("routed", "all", 7).world for _ in range(2))
     assert (first.tick, first.branch.head, first.now) == (again.tick, again.branch.head, again.now)

@@ -122,7 +122,6 @@ def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
 
 FAILING_RUNS = {
     ("observed", "some", 24): "a step in place also restarts stable to fill a gap that a scale-down has left",
-    ("observed", "some", 11): "the last pod dies after a scale-down in an abort, and its loss is not excused",
 }
 """Known faults by scenario, faults and seed. Each runs as an expected failure instead of in `run_seeds`."""
 
