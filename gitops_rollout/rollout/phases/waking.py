@@ -60,10 +60,10 @@ def starts_no_pods(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
     """Return whether a gate would begin a rollout without any pod. The scale-up asks for the approval."""
     state = builder.state
     is_first_step = state.candidate is None and gate.partition is not None
-    return is_first_step and _is_at_zero(inputs, builder, state)
+    return is_first_step and is_parked(inputs, builder, state)
 
 
-def _is_at_zero(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
+def is_parked(inputs: PlanInput, builder: PlanBuilder, state: State) -> bool:
     """Return whether the source has parked the workload. An autoscaler's counts say nothing about that."""
     revision = builder.history.get(builder.state.offered)
     if revision is None or _is_autoscaled(inputs.kind, state):
@@ -82,7 +82,7 @@ def _is_stable_off(inputs: PlanInput, builder: PlanBuilder) -> bool:
     previous = builder.previous
     if previous is None or previous.candidate or manages_routers(state):
         return False
-    if not previous.is_waking and not _is_at_zero(inputs, builder, previous):
+    if not previous.is_waking and not is_parked(inputs, builder, previous):
         return False
     # In one object, a route or a written partition keeps replicas on stable.
     needs_stable = state.routed is not None or any(inputs.kind.floors(state.accepted.controls).values())

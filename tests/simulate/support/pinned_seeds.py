@@ -53,6 +53,7 @@ FOUND_FAULTS = {
     "a woken revision without a route stopped before stable had loaded": 900238,
     "an abort moved traffic from a reloading candidate to a stable that loaded later": 3000774,
     "a newer commit in place drained a replica whose GPU a pending pod would take": 900091,
+    "a Whole graph that was scaled to zero in mid-rollout failed its progress deadline": 3003149,
 }
 
 OPEN_FAULTS = {

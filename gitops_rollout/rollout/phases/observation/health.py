@@ -36,6 +36,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.rollout.phases.observation import start_errors
 from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
+from gitops_rollout.rollout.phases.waking import is_parked
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.clocks import last_progress
 from gitops_rollout.rollout.state.facts import (
@@ -83,7 +84,8 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     # While other pods are making room for it, the candidate cannot be judged either.
     judged = Answer.UNKNOWN if wait and wait.is_room_coming else serving
     health = _discount_unobserved(inputs, before, judged, builder.limits.load)
-    if not any(inputs.kind.counts(builder.state.accepted.controls).values()):
+    counts = inputs.kind.counts(builder.state.accepted.controls)
+    if not any(counts.values()) or is_parked(inputs, builder, builder.state):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
     elif serving is Answer.YES:
         health = replace(_record_serving(inputs, builder, health), watched=())
