@@ -6,6 +6,7 @@ Other phases use the same wait to drain pods in a rollout.
 from dataclasses import replace
 from datetime import datetime
 
+from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.rollout.allocation import abort as machine
 from gitops_rollout.rollout.allocation.abort import Partition, Remark, Step
 from gitops_rollout.rollout.allocation.model import Action, Allocation, Move
@@ -127,7 +128,9 @@ def _record_sole_server(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if not previous.runs_without_stable or not sizing.is_unrouted(inputs.kind, state):
         return builder
     now = observe(inputs, builder)
-    is_alone = now.candidate.capacity and not now.stable.capacity
+    # A command or a verdict may arrive without an observation. The next pass then corrects this.
+    may_serve = now.candidate.capacity is None and builder.policy.proof is Proof.CLUSTER
+    is_alone = (now.candidate.capacity or may_serve) and not now.stable.capacity
     return publish_split(builder, 100) if is_alone else builder
 
 
