@@ -368,6 +368,10 @@ class Steps(Protocol):
         """Describe how many replicas one ordinal covers, for each unit that has ordinals."""
         return {}
 
+    def raise_unavailable(self, controls: Object, by: Thresholds) -> Object:
+        """Return the controls with a higher maxUnavailable for these units."""
+        return controls
+
     def hold_loosening(self, old: Object, new: Object) -> Object:
         """Return the controls `new`, with any change that would weaken protection reverted to `old`.
 

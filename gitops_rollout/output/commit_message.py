@@ -516,10 +516,12 @@ def shorten_line(line: str) -> str:
 
 
 def _list_faults(state: State) -> tuple[object, ...]:
-    return state.lostStable, state.hungStable
+    return state.lostStable, state.hungStable, state.unplacedStable
 
 
 def _describe_stable_health(state: State) -> str:
     if state.lostStable:
         return "stable cannot start: the last step comes next"
+    if state.unplacedStable:
+        return "raise maxUnavailable: stable's pending pods need the candidate's GPUs"
     return "stable has hung pods" if state.hungStable else "stable's pods no longer limit the rollout"

@@ -45,6 +45,7 @@ from gitops_rollout.rollout.phases.observation.unhealthy_stable import (
     record_broken_stable,
     record_unfit_stable,
 )
+from gitops_rollout.rollout.phases.observation.unplaced_stable import record_unplaced_stable
 from gitops_rollout.rollout.phases.output_branch.manual_edits import handle_manual_edits
 from gitops_rollout.rollout.phases.output_branch.merges import apply_merges
 from gitops_rollout.rollout.phases.output_branch.orphans import retire_orphans
@@ -90,6 +91,7 @@ PHASES: tuple[Phase, ...] = (
     update_waking,  # leave stable at zero replicas if a scale-up comes with a new revision
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
     record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
+    record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler

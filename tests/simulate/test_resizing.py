@@ -5,13 +5,17 @@ from itertools import takewhile
 from math import lcm
 
 import pytest
+import yaml
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.simulate import outage_goal
 from tests.simulate.outage_goal import run_seed
 from tests.simulate.support import graph_runs, policies
+from tests.simulate.support.fleet import Fleet
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
 from tests.simulate.support.random_policies import build_source, sized_manifest
@@ -138,6 +142,24 @@ def test_drawn_fleet_with_fewer_replicas_keeps_its_invariants(monkeypatch, seed)
     monkeypatch.setattr(outage_goal, "build_source", build_same_size)
     monkeypatch.setattr(outage_goal, "_RESIZINGS", ((4, 3), (4, 2), (2, 1), (6, 2), (3, 2), (6, 5)))
     assert not run_seed(seed).failures
+
+
+@pytest.mark.parametrize("is_routed", [False, True])
+@pytest.mark.parametrize(("old", "gpus"), [(4, 2), (6, 3)])
+def test_abort_in_place_returns_from_larger_replicas_without_a_spare_gpu(old, gpus, is_routed):
+    policy = {"proof": "Cluster", "soak": "10h"}
+    if is_routed:
+        policy |= {name: yaml.safe_load(policies.ROUTED)["spec"][name] for name in ("gateway", "adopt")}
+    source = build_source("chat", "serving", old, policy, gpus=(1, gpus), new_replicas=2)
+    fleet = Fleet([source], GpuPool(0))
+    (member,) = fleet.members
+    fleet.run(hours=1.5)
+    assert member.world.snapshot.can_serve(member.world.snapshot.state.candidate)
+    member.world.step("command", member.simulation.actors._ordered(Command.ABORT))
+    member.wake()
+    fleet.run(hours=6)
+    end = member.world.snapshot
+    assert (fleet.violations, end.state.candidate, end.count(end.state.stable).ready) == ([], None, old)
 
 
 def test_stalled_route_does_not_fail_a_revision_after_a_downtime():

@@ -202,6 +202,9 @@ class ModelServingKind(Kind):
     def floors(self, controls: Object) -> Thresholds:
         return _controls.resolve_floors(self._supported_controls(controls))
 
+    def raise_unavailable(self, controls: Object, by: Thresholds) -> Object:
+        return _controls.raise_unavailable(controls, by, self.controller)
+
     def hold_loosening(self, old: Object, new: Object) -> Object:
         """Return the controls `new`, with the changes that are unsafe during a rollout reverted to `old`.
 

@@ -140,6 +140,7 @@ class PlanBuilder:
             brokenStable=False,
             lostStable=False,
             hungStable={},
+            unplacedStable={},
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,
         )

@@ -71,6 +71,7 @@ class StateChanges(TypedDict, total=False):
     queued: tuple[model.Origin, ...]
     vetoes: tuple[Veto, ...]
     vetoedOffer: VetoedOffer | None
+    unplacedStable: dict[str, int]
 
 
 class PublishedChanges(TypedDict, total=False):

@@ -547,6 +547,8 @@ class State:
     """The changes that people have aborted or rolled back, oldest first."""
     vetoedOffer: VetoedOffer | None = None  # noqa: N815
     """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
+    unplacedStable: dict[str, int] = field(default_factory=dict)  # noqa: N815
+    """In a return in place: stable's replicas without room, by which `maxUnavailable` is raised."""
 
     def veto_of(self, revision: str | None) -> Veto | None:
         return next((veto for veto in self.vetoes if veto.revision == revision and not veto.completed), None)

@@ -76,6 +76,7 @@ _OPTIONAL_FIELDS = {
     "hungStable",
     "vetoes",
     "vetoedOffer",
+    "unplacedStable",
 }
 """Fields that the first files lack. They are omitted when empty, so that those files keep their seals."""
 _OPTIONAL_GRAPH_FIELDS = (

@@ -36,6 +36,8 @@ def _find_round(member):
     is_in_place = not is_parallel(rounds.policy.strategy)
     if is_in_place and member.kind == "graph":
         return 0, new  # Dynamo's operator surges
+    if rounds.policy.capacity.keep_stable:
+        return 0, size  # no round frees anything, so the last one decides
     freed = old if rounds.missing else 0
     started = max(1, ceil(freed / new)) * new
     if member.keeps_count:

@@ -54,6 +54,8 @@ FOUND_FAULTS = {
     "an abort moved traffic from a reloading candidate to a stable that loaded later": 3000774,
     "a newer commit in place drained a replica whose GPU a pending pod would take": 900091,
     "a Whole graph that was scaled to zero in mid-rollout failed its progress deadline": 3003149,
+    "the pending pods of stable used up maxUnavailable in a return in place": 3003202,
+    "a verdict without an observation stopped a woken revision before stable had loaded": 3003571,
 }
 
 OPEN_FAULTS = {

@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+import yaml
 
 from tests.traffic.kthena.files import NEW, OLD
 from tests.upstream.clients import IMAGE
@@ -125,3 +126,21 @@ def test_bad_single_replica_returns_to_stable_unaided(journey, check):
     assert set(ended) == {"whole"}, ended
     assert journey.started() == {NEW: 1, OLD: 1}
     assert len(journey.stage.merged) == 1
+
+
+def test_abort_in_place_returns_from_larger_groups_without_a_spare_gpu(journey):
+    policy = {"workload": "ModelServing/chat", "proof": "Cluster", "soak": "10h"}
+
+    def in_place(files):
+        document = yaml.safe_load(files["chat/rollout.yaml"])
+        return files | {"chat/rollout.yaml": yaml.safe_dump(document | {"spec": policy})}
+
+    journey.deploy(in_place(source_files(NO_SPARE)), gpus=4)
+    larger = in_place(source_files(NO_SPARE, replicas=2, workers=1))
+    journey.environment.commit({name: text.replace(OLD, NEW) for name, text in larger.items()})
+    journey.until(lambda: journey.ready() == {NEW: 4})
+    del journey.kubelet.ready_history[:-1]
+    journey.stage.run_command("abort")
+    journey.until_all("Aborted")
+    assert journey.ready() == {OLD: 4}
+    assert journey.fewest_ready("app", "chat") == 2

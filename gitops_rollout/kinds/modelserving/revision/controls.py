@@ -239,6 +239,20 @@ def ordinal_scopes(controls: Object, controller: KthenaBehavior = _KTHENA_MAIN) 
     return {WHOLE: OrdinalScope(1, limit, is_autoscaled(controls))}
 
 
+def raise_unavailable(controls: Object, by: Thresholds, controller: KthenaBehavior) -> Object:
+    """Raise the maxUnavailable of the groups, or of roles if the controller has such a limit."""
+    scopes = ordinal_scopes(controls, controller) if by else {}
+    for name in sorted(by.keys() & scopes.keys()):
+        limit = scopes[name].max_unavailable + by[name]
+        if name == WHOLE:
+            controls = with_at(
+                controls, ("rolloutStrategy", "rollingUpdateConfiguration", "maxUnavailable"), limit
+            )
+        elif controller.role_limits and not scopes[name].restarts_all_at_once:
+            controls = with_at(controls, ("roles", name, "maxUnavailable"), limit)
+    return controls
+
+
 def _role_ordinal_scope(controls: Object, role: str, controller: KthenaBehavior) -> OrdinalScope:
     limit, total = at(controls, "roles", role, "maxUnavailable"), role_replicas(controls, role)
     return OrdinalScope(

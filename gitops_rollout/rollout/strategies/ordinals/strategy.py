@@ -90,8 +90,8 @@ class Ordinals:
     def emptied(self, kind: Kind, orphan: Object) -> Object:
         return orphan if kind.parallel is None else kind.parallel.scale_to_zero(orphan)
 
-    def controls_to_render(self, _kind: Kind, state: State) -> Object:
-        return state.accepted.controls
+    def controls_to_render(self, kind: Kind, state: State) -> Object:
+        return kind.raise_unavailable(state.accepted.controls, state.unplacedStable)
 
     def kept(self, _seen: Observation) -> bool:
         return True
