@@ -35,12 +35,31 @@ def candidate_need(now: Allocation, goal: Goal) -> dict[str, int]:
         return {name: min(count, goal.replicas[name]) for name, count in now.candidate.published.items()}
     targets = _serving_targets(now, goal)
     replicas = _replicas_for(now, targets)
+    if _must_make_room(now, goal):
+        return _free_resized_replica(now, replicas)
     entry = now.route.entry
-    if now.route.division is not Division.PODS or not replicas.get(entry) or _must_make_room(now, goal):
+    if now.route.division is not Division.PODS or not replicas.get(entry):
         return replicas
     # A Service ignores the weight. One frontend beside one of stable's keeps half of the requests.
     share = 100 * replicas[entry] // (replicas[entry] + now.stable.wanted.get(entry, 0))
     return _replicas_for(now.at_weight(max(now.route.weight, share)), targets) | {entry: replicas[entry]}
+
+
+def _free_resized_replica(now: Allocation, replicas: Counts) -> dict[str, int]:
+    """Stop one replica even if rounding between two sizes would keep them all.
+
+    Of 3 replicas with two GPUs, it takes 2 to do the work of one with three GPUs, but that has no room yet.
+    """
+    result = dict(replicas)
+    for name, count in now.candidate.published.items():
+        if now.sizes(name).differ and count > _count_least(now, name):
+            result[name] = min(result[name], count - 1)
+    return result
+
+
+def _count_least(now: Allocation, name: str) -> int:
+    """Return the fewest replicas of a candidate that has traffic: one more than are hung."""
+    return max(now.budget.limits[name].smallest, now.candidate.hung.get(name, 0) + 1)
 
 
 def restored_stable(now: Allocation, goal: Goal) -> dict[str, int]:
@@ -113,13 +132,12 @@ def _serving_targets(now: Allocation, goal: Goal) -> dict[str, int]:
 
 
 def _replicas_for(now: Allocation, targets: Counts) -> dict[str, int]:
-    """Return the candidate's share of the targets. With any traffic, it keeps one more than are hung."""
+    """Return the candidate's share of the targets."""
     route = now.route
     replicas = dict(now.candidate.published)
     if not route.weight and not route.has_header:
         return dict.fromkeys(replicas, 0)
     for name in replicas.keys() & targets.keys():
         share = -(-now.sizes(name).to_candidate(targets[name], round_up=True) * route.weight // 100)
-        least = max(now.budget.limits[name].smallest, now.candidate.hung.get(name, 0) + 1)
-        replicas[name] = min(replicas[name], max(share, least))
+        replicas[name] = min(replicas[name], max(share, _count_least(now, name)))
     return replicas

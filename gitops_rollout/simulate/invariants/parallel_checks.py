@@ -416,9 +416,11 @@ def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
     unavailable = state.accepted.parsed_policy.capacity.max_unavailable
     groups = sum(after.assured_replicas.values())
     missing = Fraction(unavailable.rounded_down(groups))
+    weight = after.replica_weight(state.stable, None)
     if sizing.has_no_surge_room(kind, state):  # stable gives up whole replicas of its own size
-        weight = after.replica_weight(state.stable, None)
         missing = max(ceil(missing / weight) * weight, Fraction(ceil(weight)))
+    elif state.phase.abandons_candidate:  # the limit then counts stable's replicas
+        missing = max(missing, unavailable.rounded_down(int(groups / weight)) * weight)
     minimum = groups - missing
     ready = {pod.component: Fraction() for pod in after.pods} | after.weigh(
         pod for pod in after.pods if pod.ready

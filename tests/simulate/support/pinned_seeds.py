@@ -56,6 +56,7 @@ FOUND_FAULTS = {
     "a Whole graph that was scaled to zero in mid-rollout failed its progress deadline": 3003149,
     "the pending pods of stable used up maxUnavailable in a return in place": 3003202,
     "a verdict without an observation stopped a woken revision before stable had loaded": 3003571,
+    "rounding between two sizes kept an abort from freeing enough GPUs for one replica of stable": 3003842,
 }
 
 OPEN_FAULTS = {
