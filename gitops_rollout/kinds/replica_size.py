@@ -52,6 +52,19 @@ def compare_gpus(old: Spec, new: Spec, name: str) -> Fraction:
     return Fraction(after, before) if before and after else Fraction(1)
 
 
+def compare_smaller_workers(kind: Kind, old: Spec, new: Spec) -> dict[str, Fraction]:
+    """Return `compare_gpus` for the workers that lose GPUs. A renamed one replaces those of its role."""
+    before = _count_replica_gpus(old)
+    after = _count_replica_gpus(new)
+    by_role = {role: before[name] for name, role in kind.roles(old.text).items()}
+    ratios = {}
+    for name, role in kind.roles(new.text).items():
+        gpus = before.get(name, by_role.get(role, 0))
+        if 0 < after[name] < gpus:
+            ratios[name] = Fraction(after[name], gpus)
+    return ratios
+
+
 def scale_count(kept: int, written: int, count: int, gpu_ratio: Fraction) -> int:
     """Scale `kept` as the source has scaled `written` to `count`, but not below the GPUs of `count`."""
     scaled = ceil(Fraction(kept * count, written)) if written else kept

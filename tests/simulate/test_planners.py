@@ -75,11 +75,44 @@ def test_steps_divide_the_running_workers_and_traffic_follows_them(written, has_
     assert_planner_has_its_counts(simulation, 4, WORKERS if has_adapter else ())
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the total is not converted between sizes")
-def test_workers_of_half_the_size_get_all_traffic_with_as_many_gpus():
-    simulation = begin(planned_source(1, gpus=(2, 1)), load=4)
+@pytest.mark.parametrize(("gpus", "workers"), [((2, 1), 8), ((3, 2), 6), ((1, 2), 4)])
+def test_candidate_gets_all_traffic_with_no_fewer_gpus_or_workers(gpus, workers):
+    simulation = begin(planned_source(1, gpus=gpus), load=4)
     snapshot = run_until(simulation, lambda state: state.published.weight == 100)
-    assert count_workers(snapshot, snapshot.state.candidate) == 8
+    assert count_workers(snapshot, snapshot.state.candidate) == workers
+    list(simulation._calm())
+    assert_ends_on(simulation, snapshot.state.candidate)
+
+
+def test_abort_gives_stable_the_grown_total_in_its_own_size():
+    simulation = begin(planned_source(1, gpus=(2, 1)), load=4)
+    stable = run_until(
+        simulation, lambda state: state.published.weight == 50 and state.since.proven
+    ).state.stable
+    simulation.world.set_load(8)
+    snapshot = run_until(simulation, lambda state: state.graph(stable).stage == "leaving")
+    assert count_workers(snapshot, snapshot.state.candidate) == 16
+    abort = start_abort(simulation.world)
+    snapshot = run_until(abort, lambda state: not state.published.has_traffic)
+    assert count_workers(snapshot, stable) == 8
+    list(abort._calm())
+    assert_ends_on(abort, stable)
+
+
+def test_smaller_workers_replace_stable_on_a_full_cluster():
+    simulation = begin(planned_source(4, limited(NO_SURGE), gpus=(2, 1)), spare_gpus=0)
+    candidate = run_until(simulation, lambda state: state.candidate).state.candidate
+    list(simulation._calm())
+    assert_ends_on(simulation, candidate)
+    assert count_workers(simulation.world.snapshot, candidate) == 8
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="one object has one count for both sizes")
+def test_smaller_workers_in_the_same_object_get_as_many_gpus():
+    simulation = begin(planned_source(1, CLUSTER, gpus=(2, 1)), load=4)
+    state = run_until(simulation, lambda state: state.candidate).state
+    snapshot = next(each for each in simulation._calm() if not count_workers(each, state.stable))
+    assert count_workers(snapshot, state.candidate) == 8
 
 
 def test_status_says_that_a_planner_is_stopped():
@@ -241,6 +274,7 @@ def test_lost_output_branch_resets_no_count(load):
 
 SOURCES = {
     "planner": lambda: (planned_source(4), None),
+    "smaller": lambda: (planned_source(4, gpus=(2, 1)), None),
     "adapter": lambda: (planned_source(2, has_adapter=True), None),
     "no-surge": lambda: (planned_source(4, limited(NO_SURGE)), 0),
     "surge-one": lambda: (planned_source(4, limited(SURGE_ONE)), 2),

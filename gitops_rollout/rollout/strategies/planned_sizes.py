@@ -13,7 +13,11 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.kinds.autoscalers.counts import (
+    observed_counts,
+    with_observed_counts,
+    with_own_observed_counts,
+)
 from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS
 from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.allocation.describe import describe
@@ -191,7 +195,8 @@ class _GraphSizer:
         return state.published.has_traffic or (live is not None and state.candidate in live.weights)
 
     def _full_size(self, name: str) -> int:
-        return self.inputs.kind.counts(self.state.accepted.controls).get(name, 0)
+        controls = with_own_observed_counts(self.state.accepted.controls, self.graph.revision)
+        return self.inputs.kind.counts(controls).get(name, 0)
 
     def _starts_in_full(self, record: PlannedCount, full_size: int) -> bool:
         """Return whether this is a candidate that no step divides, and that does not have all traffic yet."""

@@ -12,6 +12,7 @@ from math import ceil
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.autoscalers import targets
+from gitops_rollout.kinds.replica_size import compare_gpus
 from gitops_rollout.kinds.values import read_count
 from gitops_rollout.rollout.phases.source_spec.replica_ownership import counts_to_release
 from gitops_rollout.simulate.cluster import controller_counts
@@ -72,9 +73,11 @@ class Scalers:
         wanted = self.world.controller.wanted(self.world.cluster.stored(manifest))
         ready = Counter(pod.component for pod in pods if pod.ready)
         is_ready = len(pods) == ready.total() == sum(wanted.values())
+        first = self.world.source.state(BEFORE).desired.spec
         counts = {}
         for name in sorted(kind.planned_components(spec.text, spec.controls)):
-            needed = max(self._needed(manifest, name), kind.planned_minimums(spec.text).get(name, 1))
+            size = min(compare_gpus(first or spec, spec, name), Fraction(1))  # more GPUs need not be faster
+            needed = max(self._needed(manifest, name, size), kind.planned_minimums(spec.text).get(name, 1))
             if is_ready or needed <= ready[name] < wanted[name]:
                 counts[name] = needed
         return counts
@@ -82,12 +85,13 @@ class Scalers:
     def _count(self, manifest: Manifest, component: str) -> int:
         return controller_counts.read_applied(self.world.cluster.stored(manifest).value).get(component, 1)
 
-    def _needed(self, manifest: Manifest, component: str) -> int:
+    def _needed(self, manifest: Manifest, component: str, size: Fraction = Fraction(1)) -> int:
+        """Return the replicas that an object needs, if each does the work of `size` of the first spec's."""
         world = self.world
         spec = world.source.state(BEFORE).desired.spec
         written = world.source.kind.written_counts(spec.controls) if spec is not None else {}
         load = world.ledger.load or written.get(component, 1)
-        needed = max(1, ceil(load * self._share(manifest)))
+        needed = max(1, ceil(load * self._share(manifest) / size))
         return max(needed, self._count(manifest, component)) if self._is_unsettled(manifest) else needed
 
     def _is_unsettled(self, manifest: Manifest) -> bool:

@@ -2,8 +2,11 @@
 
 import pytest
 
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.dynamograph.planner import planned_components, planned_minimums
 from gitops_rollout.kinds.dynamograph.revision.controls import controls_of
+from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.kinds.replica_size import compare_smaller_workers
 from tests.simulate.support.planners import planned_graph
 
 BOTH = {"Prefill", "Decode"}
@@ -43,3 +46,12 @@ def test_configuration_may_come_from_a_variable(reference):
     graph = planned_graph("a", 1, arguments=["--config", reference])
     graph["spec"]["env"] = [{"name": "CONFIG", "value": '{"mode": "prefill"}'}]
     assert planned_components(graph, controls_of(graph)) == {"Prefill"}
+
+
+def test_renamed_worker_is_compared_with_the_one_of_its_role():
+    old = planned_graph("a", 1, gpus=4)
+    new = planned_graph("b", 1, gpus=2)
+    new["spec"]["components"][2]["name"] = "Generate"
+    key = WorkloadKey("serving", "DynamoGraphDeployment", "chat")
+    specs = [Spec(key, graph, controls_of(graph)) for graph in (old, new)]
+    assert compare_smaller_workers(kind_named(key.kind), *specs) == {"Prefill": 0.5, "Generate": 0.5}

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Protocol
 
 from gitops_rollout.cluster.observe.replicas.published import ReplicaCounts
-from gitops_rollout.kinds.autoscalers.counts import observed_counts
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_own_observed_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.timeline.rows import ReplicaCount
@@ -75,7 +75,8 @@ class LiveReplicas:
         graph = self.state.graph(revision)
         if graph is None or component not in self.state.planned.get(graph.name, {}):
             return count
-        sizes = {**observed_counts(self.state.accepted.controls), **(graph.replicas or {})}
+        controls = with_own_observed_counts(self.state.accepted.controls, revision)
+        sizes = {**observed_counts(controls), **(graph.replicas or {})}
         return min(count, sizes.get(component) or count)
 
     def is_registered(self, revision: str) -> bool:

@@ -165,7 +165,8 @@ def _resize(inputs: PublishedPlanInput, builder: PlanBuilder, record: Autoscalin
     old_totals = observed_counts(state.accepted.controls)
     old_own = observed_counts(own_sizes.controls_of(inputs.kind, state, state.stable))
     totals = dict(old_totals)
-    own_totals = {}
+    planned = old_own.keys() - record.components.keys()
+    own_totals = {name: old_own[name] for name in sorted(planned) if old_own[name] != totals.get(name)}
     is_moved = autoscaling.scaled_revision(state) != state.stable
     demands: dict[str, Demand | None] = {}
     for name, old_demand in record.components.items():

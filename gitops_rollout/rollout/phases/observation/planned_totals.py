@@ -7,11 +7,18 @@ the total does not grow after the first step.
 
 Both planners round their share up, so a peak can leave the total one too high. That is harmless until the
 candidate waits for room: then the total is rounded down.
+
+The total is counted in stable's workers, and converted if the candidate's are smaller: four workers with two
+GPUs each give it eight with one. Larger workers keep the number, as their model may just need the memory.
 """
 
 from dataclasses import replace
+from fractions import Fraction
+from math import ceil
 
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts, with_own_totals
+from gitops_rollout.kinds.replica_size import compare_smaller_workers
 from gitops_rollout.rollout.allocation.publish import publish_replicas
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -20,7 +27,7 @@ from gitops_rollout.rollout.state.inputs import PublishedPlanInput
 from gitops_rollout.rollout.state.model import Graph, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.planned_counts import PlannedCount
-from gitops_rollout.rollout.strategies import graphs, planned_counts
+from gitops_rollout.rollout.strategies import graphs, own_sizes, planned_counts
 from gitops_rollout.rollout.strategies.planned_sizes import update_planned_counts
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
@@ -46,22 +53,65 @@ def follow_planners(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBui
     return builder if builder.state == state else update_planned_counts(inputs, builder)
 
 
+def _read_totals(inputs: PublishedPlanInput, state: State) -> dict[str, int]:
+    """Return the totals in stable's workers."""
+    return observed_counts(own_sizes.controls_of(inputs.kind, state, state.stable))
+
+
+def _compare_workers(inputs: PublishedPlanInput, builder: PlanBuilder) -> dict[str, Fraction]:
+    state = builder.state
+    old, new = (
+        builder.history.spec(inputs.key, builder.history[revision].text, state.accepted.controls)
+        for revision in (state.stable, state.offered or state.candidate or state.stable)
+    )
+    return compare_smaller_workers(inputs.kind, old, new)
+
+
+def _with_totals(inputs: PublishedPlanInput, builder: PlanBuilder, totals: dict[str, int]) -> Object:
+    """Return the controls with these totals of stable's workers, and the same in the new revision's."""
+    state = builder.state
+    controls = state.accepted.controls
+    ratios = _compare_workers(inputs, builder)
+    converted = {}
+    for name, total in totals.items():
+        if state.is_autoscaled(name):
+            converted[name] = observed_counts(controls)[name]
+        else:
+            converted[name] = ceil(Fraction(total, ratios.get(name, 1)))
+    own = {name: total for name, total in totals.items() if total != converted[name]}
+    return with_own_totals(with_observed_counts(controls, converted), state.stable, own)
+
+
 def _drop_unplanned(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Return to the source's counts if it stops the planner in mid-rollout."""
     state = builder.state
-    before = observed_counts(state.accepted.controls)
+    before = _read_totals(inputs, state)
     if not before or not state.planned:
         return builder
     planned = planned_counts.list_planned(inputs.kind, builder.history, state)
     totals = {name: total for name, total in before.items() if name in planned or state.is_autoscaled(name)}
     if totals == before:
         return builder
-    controls = with_observed_counts(state.accepted.controls, totals)
+    controls = _with_totals(inputs, builder, totals)
     builder, waits = strategy_of(inputs.kind).requests_first(inputs, builder, controls)
     return settle(inputs, builder if waits else strategy_of(inputs.kind).scaled(inputs, builder, controls))
 
 
 def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Size the offered revision. An open gate that an earlier release has sized stays as it is."""
+    state = builder.state
+    previous = inputs.published.file.state
+    totals = _take_totals(inputs, builder)
+    is_same_offer = (previous.phase, previous.offered) == (state.phase, state.offered)
+    if is_same_offer and totals == _read_totals(inputs, state):
+        return builder
+    controls = _with_totals(inputs, builder, totals)
+    if controls == state.accepted.controls:
+        return builder
+    return settle(inputs, builder.with_state(accepted=replace(state.accepted, controls=controls)))
+
+
+def _take_totals(inputs: PublishedPlanInput, builder: PlanBuilder) -> dict[str, int]:
     """Take the totals from stable. A renamed worker gets that of stable's worker with the same role."""
     kind = inputs.kind
     state = builder.state
@@ -69,24 +119,21 @@ def _begin(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     lacks_room = _lacks_room(inputs, state)
     running = _read_running(inputs, state, lacks_room=lacks_room)
     stable_text = builder.history[state.stable].text
+    before = _read_totals(inputs, state)
     if not kind.planned_components(stable_text, controls) <= running.keys():
-        return builder
+        return before
     stable_roles = kind.roles(stable_text)
     by_role = {stable_roles.get(name): count for name, count in running.items()}
     new_roles = kind.roles(builder.history[state.offered or ""].text)
     written = kind.counts(with_observed_counts(controls, {}))
     smallest = kind.guarantees(controls).min_replicas
-    before = observed_counts(controls)
     totals = {name: before[name] for name in before if state.is_autoscaled(name)}
     for name in sorted(planned_counts.sized_components(kind, builder.history, state)):
         count = running.get(name, by_role.get(new_roles.get(name, ""), written[name]))
         # A new total replaces the open gate, so the reviewer is spared a moderate fall.
         is_near = before.get(name, 0) // 2 < count <= before.get(name, 0) and not lacks_room
         totals[name] = max(1, smallest.get(name, 1), before[name] if is_near else count)
-    if totals == before:
-        return builder
-    accepted = replace(state.accepted, controls=with_observed_counts(controls, totals))
-    return settle(inputs, builder.with_state(accepted=accepted))
+    return totals
 
 
 def _read_running(inputs: PublishedPlanInput, state: State, *, lacks_room: bool) -> dict[str, int]:
@@ -110,7 +157,7 @@ def _lacks_room(inputs: PublishedPlanInput, state: State) -> bool:
 
 def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
     state = builder.state
-    before = observed_counts(state.accepted.controls)
+    before = _read_totals(inputs, state)
     totals = dict(before)
     planned = {name: dict(records) for name, records in state.planned.items()}
     followed = []
@@ -123,14 +170,14 @@ def _follow(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
                 followed.append((graph.revision, name))
     if planned == state.planned and _is_out_of_room(inputs, builder):
         totals = {
-            name: min(total, _round_down(inputs, state, name) or total) for name, total in totals.items()
+            name: min(total, _round_down(inputs, builder, name) or total) for name, total in totals.items()
         }
     if planned == state.planned and totals == before:
         return builder
     smallest = inputs.kind.guarantees(state.accepted.controls).min_replicas
     totals = {name: max(1, smallest.get(name, 1), total) for name, total in totals.items()}
     if totals != before:
-        controls = with_observed_counts(state.accepted.controls, totals)
+        controls = _with_totals(inputs, builder, totals)
         builder, waits = strategy_of(inputs.kind).requests_first(inputs, builder, controls)
         if waits:
             return settle(inputs, replace(builder, waits_for_scaling=True))
@@ -161,7 +208,8 @@ def _measure(
             return record, 0
         # Workers that only make up the planner's minimum are no sign of load.
         minimum = inputs.kind.planned_minimums(builder.history[graph.revision].text).get(name, 0)
-        return replace(record, seen=running), max(0, running - max(seen, record.size or 0, minimum))
+        added = max(0, running - max(seen, record.size or 0, minimum))
+        return replace(record, seen=running), ceil(added * _compare_workers(inputs, builder).get(name, 1))
     weight = state.published.traffic_percent
     if live.replicas > seen:
         record = replace(record, raisedAt=weight)
@@ -181,8 +229,9 @@ def _is_out_of_room(inputs: PublishedPlanInput, builder: PlanBuilder) -> bool:
     return 0 < state.published.traffic_percent < 100 and not builder.policy.capacity.forbids_surge
 
 
-def _round_down(inputs: PublishedPlanInput, state: State, name: str) -> int | None:
+def _round_down(inputs: PublishedPlanInput, builder: PlanBuilder, name: str) -> int | None:
     """Return the smallest total that explains the workers of both revisions, if a peak has raised it."""
+    state = builder.state
     observation = inputs.observation
     graph = graphs.graph_name_of(state, state.stable, name)
     record = state.planned.get(graph, {}).get(name)
@@ -194,7 +243,8 @@ def _round_down(inputs: PublishedPlanInput, state: State, name: str) -> int | No
     if live.replicas != stable or stable <= 1:
         return None  # the peak goes on, or stable has no worker to spare
     share = 100 - state.published.traffic_percent
-    return max(stable + candidate - 1, (stable - 1) * 100 // share + 1)
+    replaced = ceil(candidate * _compare_workers(inputs, builder).get(name, 1))
+    return max(stable + replaced - 1, (stable - 1) * 100 // share + 1)
 
 
 def _lower_stable(builder: PlanBuilder) -> PlanBuilder:

@@ -11,7 +11,7 @@ from gitops_rollout.api.impact import Surge, Verdict
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Policy, Proof
 from gitops_rollout.api.workload import WHOLE, Spec
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts
+from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_observed_counts, with_own_totals
 from gitops_rollout.kinds.own_counts import OwnCounts, list_counts, with_own_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.replica_size import keeps_own_counts
@@ -59,7 +59,7 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
     if keeps_own_counts(kind, old, new):
         sides = {_OLD: old.controls, _NEW: new.controls}
         own = {name: OwnCounts(list_counts(kind, each)) for name, each in sides.items()}
-        controls = with_own_counts(controls, own)
+        controls = with_own_totals(with_own_counts(controls, own), _OLD, observed_counts(old.controls))
     else:
         old = replace(old, controls=controls)
     texts = {_OLD: old.text, _NEW: new.text}
