@@ -32,6 +32,7 @@ from gitops_rollout.rollout.phases import (
     notes,
     parking,
     postponement,
+    promotion,
     startup_deadlines,
     timing,
     unattended,
@@ -358,6 +359,9 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
     state = builder.state
     gate = due_gate.next_gate_due(inputs.kind, builder.history, state)
     gate = live_ordinals.count_renumbered(inputs, builder, gate)
+    promoted = promotion.covering(inputs.kind, builder, gate)
+    if promoted is None or not promoted.override:
+        inputs = live_ordinals.hold_for_gaps(inputs, builder, gate)
     builder = live_ordinals.warn_of_renumbering(builder, gate)
     removing = state.withdraw is not None and state.withdraw.stage == "remove"  # the last stage of a deletion
     is_released = (

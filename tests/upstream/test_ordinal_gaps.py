@@ -14,7 +14,7 @@ def leave_gap(environment, policy):
     environment.scale(4, 3)
     assert sorted(environment.images()) == ["chat-0", "chat-2", "chat-3"]
     stage.change("1.0.0", "2.0.0")
-    stage.until("WaitingForGate", merges=0)
+    return stage.until("Closed", merges=0)
 
 
 def gate_text(stage):
@@ -23,11 +23,12 @@ def gate_text(stage):
 
 
 def test_gate_counts_the_groups_that_restart_to_fill_a_gap(environment):
-    leave_gap(environment, "proof: Cluster, steps: [{replicas: 1, gate: Automatic}, 100%]")
+    report = leave_gap(environment, "proof: Cluster, steps: [{replicas: 1, gate: Automatic}, 100%]")
     before = set(environment.kubelet.pods)
-    assert "restarts 2 pods (whole rollout: 3 pods)" in gate_text(environment.stage)
+    assert sum(report.gate.renumbered.values()) == 1
 
-    environment.stage.until("WaitingForGate", merges=1)
+    environment.stage.typed("promote", "chat", "--to", "1", "--override", "--reason", "quiet hour")
+    environment.stage.until("WaitingForGate", merges=0)
 
     assert len(before - environment.kubelet.pods.keys()) == 2
 

@@ -113,7 +113,7 @@ def test_parked_upgrade_keeps_every_pod(upgradable, policy, image, has_gaps):
     # A rollout in place on v1.0 has left gaps in the ordinals. Close them as the gate advises.
     environment.kubelet.ready_history.clear()
     stage.change(image, "3.0.0")
-    gaps = sum(stage.until("WaitingForGate", merges=0).gate.renumbered.values())
+    gaps = sum(stage.until("Closed" if has_gaps else "WaitingForGate", merges=0).gate.renumbered.values())
     assert bool(gaps) == has_gaps
     if gaps:
         environment.scale(4, 4 + gaps)

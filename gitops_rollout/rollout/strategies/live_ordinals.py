@@ -10,14 +10,19 @@ out of the protected positions, so it is replaced too, at once: `maxUnavailable`
 
 from dataclasses import replace
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.guarantees import OrdinalScope
+from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Numbering
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.partition_math import lowest_partition
+
+_HELD_FORMAT = 7
+"""The gate that an earlier release has opened stays open, with its warning."""
 
 
 def count_renumbered(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Gate | None:
@@ -34,6 +39,22 @@ def count_renumbered(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None)
         if gaps > renumbered.get(numbering.name, 0):
             renumbered[numbering.name] = gaps
     return replace(gate, renumbered=renumbered) if renumbered else gate
+
+
+def hold_for_gaps(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> PlanInput:
+    """Keep a gate closed that would restart replicas of stable.
+
+    Like a freeze, this holds no abort, no rollback and no round that has begun.
+    """
+    if gate is None or not gate.renumbered or builder.state.format < _HELD_FORMAT:
+        return inputs
+    remedy = (
+        f"raise the replicas by {max(gate.renumbered.values())} and lower them again once all are ready, or "
+        f"accept the restarts with `gitops-rollout promote {workload_ref(inputs.key)} --to {gate.base_step} "
+        "--override --reason TEXT`"
+    )
+    message = f"ordinals without gaps, or its step would restart stable beyond maxUnavailable: {remedy}"
+    return inputs.with_holds(Hold(HoldKind.CONTROLLER, message, (inputs.kind.kind,), remedy=remedy))
 
 
 def warn_of_renumbering(builder: PlanBuilder, gate: Gate | None) -> PlanBuilder:

@@ -14,6 +14,7 @@ from datetime import timedelta
 from typing import TypeAlias
 
 from gitops_rollout.api.hold import HoldKind
+from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
@@ -70,6 +71,8 @@ class Actors:
     mishaps: Mishaps = field(init=False)
     _consecutive_writes: int = 0
     """Pushes to the output branch since the last idle pass or outside action."""
+    _gap_scaling: tuple[int | None, int] | None = None
+    """The source's replicas before and while users close gaps in the ordinals."""
 
     def __post_init__(self) -> None:
         self.command_process = SimulatedService(self.world.branch, self.world.location)
@@ -87,7 +90,10 @@ class Actors:
             ("controller", self.run_controller),
             ("gateway", self.run_gateway),
             *self._policy_senders(self.policy_clients[0], "router client"),
-            ("people", lambda: self.report_check() or self.merge() or self.delete_leftovers()),
+            (
+                "people",
+                lambda: self.report_check() or self.merge() or self.delete_leftovers() or self.close_gaps(),
+            ),
         ]
 
     def pick_random(self) -> Actor:
@@ -471,6 +477,26 @@ class Actors:
             self.world.source_state.name, replicas, self.world.source_state.mistake
         )
         return f"changes to {self.world.source_state}"
+
+    def close_gaps(self) -> str:
+        """Close the gaps in the ordinals that hold a step: scale up, and down once all are ready."""
+        world = self.world
+        source = world.source_state
+        report = world.services[0].report
+        size = max(world.snapshot.desired_replicas.values(), default=0)
+        if self._gap_scaling is not None and self._gap_scaling[1] == source.replicas:
+            if size != source.replicas or not world.snapshot.are_pods_ready:
+                return ""
+            replicas = self._gap_scaling[0]
+            self._gap_scaling = None
+        elif report is not None and report.hold and report.gate and WHOLE in report.gate.renumbered:
+            replicas = size + report.gate.renumbered[WHOLE]
+            self._gap_scaling = (source.replicas, replicas)
+        else:
+            return ""
+        self._consecutive_writes = 0
+        world.source_state = world.source.state(source.name, replicas, source.mistake)
+        return f"close gaps in the ordinals with {world.source_state}"
 
     def restore_replicas(self) -> str:
         """Restore the replica counts of the original manifest in the source, and repair any mistake."""

@@ -4,6 +4,8 @@ import pytest
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.rollout.strategies import live_ordinals
 from tests import gitrepo
 from tests.cluster.support.stage import KthenaPlayers
 
@@ -95,8 +97,7 @@ def test_parked_rollback_uncovers_a_lost_group_that_returned_as_the_candidate(gr
     assert controller.groups[0].uid == untouched
 
 
-@pytest.mark.parametrize("closed", [False, True])
-def test_step_counts_restarts_from_the_live_ordinals(groups, closed):
+def leave_gap(groups):
     groups.change("steps: [1, ", "proof: Cluster\n  steps: [{replicas: 1, gate: Automatic}, ", "policy.yaml")
     groups.until("Stable")
     groups.change("\n  replicas: 4", "\n  replicas: 3")
@@ -105,9 +106,32 @@ def test_step_counts_restarts_from_the_live_ordinals(groups, closed):
     controller = groups.player.controller
     controller.set_ready(controller.groups[1].uid, ready=False)  # so the scale-down removes group 1
     groups.player.settle()
+    return controller
+
+
+def test_step_waits_for_gaps_until_a_promotion_overrides_them(groups):
+    controller = leave_gap(groups)
+    before = dict(controller.groups)
+    groups.change(OLD, NEW)
+
+    groups.until("Closed", merges=0)
+
+    assert "raise the replicas by 1" in status_of(groups.turn()).message
+    assert groups.typed("promote", "chat", "--to", "1").code != 0
+    assert not groups.gates()
+    assert controller.groups == before
+    assert groups.typed("promote", "chat", "--to", "1", "--override", "--reason", "quiet hour").code == 0
+    groups.until("Stable")
+
+
+@pytest.mark.parametrize("closed", [False, True])
+def test_step_counts_restarts_from_the_live_ordinals(groups, closed, monkeypatch):
+    controller = leave_gap(groups)
     if closed:
         scale(groups, 3, 4)
         scale(groups, 4, 3)
+    else:  # as if an earlier release had offered the revision
+        monkeypatch.setattr(live_ordinals, "_HELD_FORMAT", FORMAT + 1)
     before = {group.uid for group in controller.groups.values()}
     groups.change(OLD, NEW)
 

@@ -62,6 +62,10 @@ def test_users_do_not_confirm_a_candidate_before_its_pods_exist() -> None:
     assert run_findings("routed", "unknown-facts,stale-facts,flapping,pod-deaths,changes", 8610) == []
 
 
+def test_step_waits_until_the_gap_of_a_scale_down_is_closed() -> None:
+    assert run_findings("observed", "some", 24) == []
+
+
 def test_new_ordinals_may_run_the_controllers_current_revision() -> None:
     assert run_findings("plain", "skip,scaling,clock-jumps,crash,changes", 3861799258) == []
 

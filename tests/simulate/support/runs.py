@@ -120,9 +120,7 @@ def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
     return simulation.world.violations
 
 
-FAILING_RUNS = {
-    ("observed", "some", 24): "a step in place also restarts stable to fill a gap that a scale-down has left",
-}
+FAILING_RUNS: dict[tuple[str, str, int], str] = {}
 """Known faults by scenario, faults and seed. Each runs as an expected failure instead of in `run_seeds`."""
 
 

@@ -26,6 +26,7 @@ from gitops_rollout.rollout.state.inputs import Command, PlanInput, Presence, Pu
 from gitops_rollout.rollout.state.metric_window import needed_soak_seconds
 from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.timestamps import format_timestamp, soak_ends_at
+from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered, hold_for_gaps
 from gitops_rollout.rollout.strategies.registry import strategy_of
 
 
@@ -46,7 +47,8 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
     unfinished = "; ".join(filter(None, (_describe_soak(inputs, builder, gate, target), *unpassed)))
     if unfinished and not command.skip_soak:
         return f"{unfinished}; to skip that, add --skip-soak and --reason"
-    return _why_gate_closed(inputs, builder, command, gate)
+    taken = count_renumbered(inputs, builder, _find_gate_to_take(inputs, builder, gate, target) or gate)
+    return _why_gate_closed(hold_for_gaps(inputs, builder, taken), builder, command, gate)
 
 
 def promote(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBuilder:

@@ -36,15 +36,41 @@ class Released(Observed):
 def test_only_gaps_below_the_partition_restart_stable(ordinals, renumbered):
     stage = Observed(groups("engine:a"), STEPS, numberings=(Numbering(WHOLE, ordinals),)).settle()
     stage.source(groups("engine:b")).settle()
-    assert stage.gate.renumbered == renumbered
-    assert ("ORDINAL_GAPS" in stage.codes) == bool(renumbered)
-    assert stage.through("1").partition == 3
+    assert stage.last.plan.gate.renumbered == renumbered
+    assert ("ORDINAL_GAPS" in stage.codes) == (stage.gate is None) == bool(renumbered)
+    stage.numberings = (Numbering(WHOLE, (0, 1, 2, 3)),)
+    assert stage.settle().through("1").partition == 3
+
+
+def offer_with_gap():
+    stage = Observed(groups("engine:a"), STEPS, numberings=(Numbering(WHOLE, (0, 2, 3, 4)),)).settle()
+    return stage.source(groups("engine:b")).settle()
+
+
+def test_promotion_over_gaps_needs_an_override():
+    stage = offer_with_gap()
+    command = Command(CommandKind.PROMOTE, step="1")
+    assert "ordinals without gaps" in stage.refusal(command)
+    assert stage.run_command(replace(command, override=True, reason="quiet hour")).partition == 3
+
+
+def test_promotion_to_the_last_step_protects_no_gap():
+    stage = offer_with_gap().run_command(Command(CommandKind.PROMOTE, step="100pct"))
+    assert stage.partition == 0
+
+
+def test_gap_in_mid_rollout_holds_the_next_step_but_no_abort():
+    stage = Observed(groups("engine:a"), STEPS).settle()
+    stage.source(groups("engine:b")).settle().through("1")
+    stage.numberings = (Numbering(WHOLE, (0, 2, 3, 4), first_candidate=3),)
+    assert stage.settle().gate is None
+    assert stage.run_command(Command(CommandKind.ABORT)).gate is not None
 
 
 def test_gaps_are_counted_against_a_partition_in_percent():
     policy = replace(steps("50%", "100%"), replicas_from=ReplicasFrom.CLUSTER)
     stage = Observed(groups("engine:a"), policy, numberings=(Numbering(WHOLE, (0, 4, 5, 6, 7, 8)),)).settle()
-    assert stage.source(groups("engine:b")).settle().gate.renumbered == {WHOLE: 2}
+    assert stage.source(groups("engine:b")).settle().last.plan.gate.renumbered == {WHOLE: 2}
 
 
 def test_gaps_among_the_instances_of_a_role_are_counted_in_the_worst_group():
@@ -57,7 +83,7 @@ def test_gaps_among_the_instances_of_a_role_are_counted_in_the_worst_group():
         Numbering("prefill", (1,)),
     )
     stage = Observed(manifest("engine:a"), STEPS, numberings=numberings).settle()
-    assert stage.source(manifest("engine:b")).settle().gate.renumbered == {"decode": 2}
+    assert stage.source(manifest("engine:b")).settle().last.plan.gate.renumbered == {"decode": 2}
 
 
 @pytest.mark.parametrize(("first_candidate", "partition"), [(None, 2), (3, 2), (1, 1)])
