@@ -58,6 +58,7 @@ Changes = dict[str, bytes | None]
 _KUSTOMIZATION = "kustomization.yaml"
 _PREFIX = "service-"
 _FIRST_FORMAT = 5
+_SEARCHED_COMMITS = 100
 _WARN_AFTER = timedelta(minutes=15)
 
 
@@ -200,10 +201,8 @@ class _Namespace:
         folder = f"{self.name}/{OTHERS}"
         wanted = render_copy(self.name, original, protect=True)
         for syncer in mover.snapshot.syncers.of_folder(folder) if mover.read_live and published else ():
-            # Flux names the commit that it has applied. Argo CD does not, once a later one is refused.
-            commit = text(at(syncer.live, "status", "lastAppliedRevision")).rpartition(":")[2]
-            is_known = re.fullmatch("[0-9a-f]{40,64}", commit) and output.repository.has(commit)
-            applied = output.repository.read(commit, output.path(folder, _file(name))) if is_known else None
+            commit = self._find_applied_commit(syncer.live)
+            applied = output.repository.read(commit, output.path(folder, _file(name))) if commit else None
             if applied == original or (applied is None and published == wanted):
                 continue
             deferred = render_copy(self.name, _with_routing(applied or published, original), protect=True)
@@ -215,6 +214,34 @@ class _Namespace:
                 mover.warnings.append(Problem(file=output.path(folder), code=EDIT_DEFERRED, message=message))
                 return deferred
         return wanted
+
+    def _find_applied_commit(self, syncer: Object) -> str:
+        """Return the newest commit at which a sync tool had applied all of `_others`; empty if unknown."""
+        output = self.mover.output
+        status = mapping(syncer.get("status"))
+        commit = text(status.get("lastAppliedRevision")).rpartition(":")[2]
+        if at(status, "sync", "status") == "Synced":
+            commit = text(at(status, "sync", "revision"))
+        history = [] if commit else sequence(status.get("history"))
+        if history:
+            commit = text(at(history[-1], "revision"))
+        if not re.fullmatch("[0-9a-f]{40,64}", commit) or not output.repository.has(commit):
+            return ""
+        if not history or not output.head:
+            return commit
+        # Argo CD records only its syncs, and starts none for a commit that changes only moved Services.
+        synced = self._list_synced_files(commit)
+        changes = output.repository.changed_on_first_parent(
+            output.head, output.path(self.name, OTHERS), _SEARCHED_COMMITS
+        )
+        return next((change for change in changes if self._list_synced_files(change) == synced), "")
+
+    def _list_synced_files(self, commit: str) -> dict[str, str]:
+        """Return the id of each object's file in `_others`, without the Services that have moved since."""
+        output = self.mover.output
+        skipped = {_KUSTOMIZATION, *output.listing(f"{self.name}/{SERVICES}").files}
+        entries = output.repository.folder(commit, output.path(self.name, OTHERS))
+        return {entry.path: entry.oid for entry in entries if entry.path.rpartition("/")[2] not in skipped}
 
     @property
     def _may_have_lost_copies(self) -> bool:

@@ -93,12 +93,7 @@ def read_ports(stage):
 
 
 @pytest.mark.parametrize("is_one_commit", [False, True])
-def test_new_port_waits_for_the_blocked_objects_beside_it_and_status_says_so(
-    stage, environment, is_one_commit, request
-):
-    if is_one_commit and environment.tool.name == "argocd":
-        reason = "Argo CD does not report the last commit that it applied"
-        request.applymarker(pytest.mark.xfail(strict=True, reason=reason))
+def test_new_port_waits_for_the_blocked_objects_beside_it_and_status_says_so(stage, is_one_commit):
     watch_clients(stage)
     run_until(stage, lambda: has_moved(stage))
     commit_objects(stage, notes=NOTES.replace("first", "second"))
@@ -119,6 +114,18 @@ def test_new_port_waits_for_the_blocked_objects_beside_it_and_status_says_so(
 
     commit_objects(stage, notes=NOTES)
     run_until(stage, lambda: read_ports(stage) == [81])
+
+
+def test_port_that_needed_no_sync_of_the_other_objects_stays_when_they_fail_later(stage):
+    watch_clients(stage)
+    run_until(stage, lambda: has_moved(stage))
+    commit_objects(stage, service=service({"app": "chat"}, ports=[{"port": 81, "targetPort": 8000}]))
+    run_until(stage, lambda: read_ports(stage) == [81])
+
+    commit_objects(stage, notes=NOTES.replace("first", "second"))
+    for _ in range(3):
+        stage.turn()
+        assert read_ports(stage) == [81]
 
 
 def test_undone_move_deletes_nothing_and_a_deletion_still_works(stage):

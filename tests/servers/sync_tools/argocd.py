@@ -302,9 +302,12 @@ class StandIn:
             sync = {"prune": automated.get("prune", False), "syncOptions": policy.get("syncOptions", [])}
             operation = {"sync": sync, "retry": policy.get("retry", {"limit": 5})}
         state = {"operation": operation, "syncResult": {"revision": commit}, "retryCount": None}
+        history = application.get("status", {}).get("history", [])
         try:
             self._sync(application, targets, operation["sync"])
             state |= {"phase": "Succeeded", "message": "successfully synced (all tasks run)"}
+            if not operation["sync"].get("resources"):
+                history = [*history[-9:], {"revision": commit}]
         except SyncError as error:
             count = last.get("retryCount", 0) if last.get("phase") == "Running" else 0
             if count != operation.get("retry", {}).get("limit", 0):
@@ -316,7 +319,7 @@ class StandIn:
                 }
                 return {"operation": operation, "status": {"operationState": state}}
             state |= {"phase": "Failed", "message": str(error)}
-        return {"operation": None, "status": {"operationState": state}}
+        return {"operation": None, "status": {"operationState": state, "history": history}}
 
     def _sync(self, application: Any, targets: list[Any], sync: Any) -> None:
         name, options = application["metadata"]["name"], sync.get("syncOptions") or ()
