@@ -62,6 +62,7 @@ from gitops_rollout.reconcile.objects.passthrough import (
     object_path,
     passthrough_files,
     read_passthrough,
+    read_published_forms,
     unchanged_passthrough,
 )
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
@@ -421,7 +422,11 @@ class Reconciler:
         reader = self.reader and without_dropped_folders(
             with_recorded_charts(self.reader, output), self.source, commit, output
         )
-        return (reader.read(commit), reader.dropped) if reader else (self.read_source(commit), None)
+        if reader is None:
+            return self.read_source(commit), None
+        return replace(reader, read_published=partial(read_published_forms, output)).read(
+            commit
+        ), reader.dropped
 
     def _detect_rewrites(self, remote_refs: RemoteRefs) -> tuple[tuple[Problem, ...], str | None]:
         """Warn about a branch whose head does not descend from the head that the last pass saw.

@@ -21,7 +21,8 @@ a workload.
   workload without parsing.
 - Flux and Argo CD: `sync_folders` finds the objects that apply each folder, and `sync_overlays` expresses
   their changes as a kustomization. `application_sets` generates Applications, with `go_template`.
-  `retired_owners` reads the record of those that a hand-over has retired.
+  `retired_owners` reads the record of those that a hand-over has retired. `flux_scalars` finds the unquoted
+  values that Flux reads differently.
 
 Only the first stage runs programs. The other modules at most read the local clone and use the cache.
 """

@@ -20,6 +20,7 @@ from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
+from gitops_rollout.source.flux_scalars import warn_of_unquoted
 from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.items import (
     ItemCategory,
@@ -106,7 +107,10 @@ class CachedParser:
             documents = (load_json if is_json(file.path) else load)(raw, self.limits)
         except Unreadable as error:
             return ParsedFile(problem=replace(error.problem, file=file.path)), {}
-        return self._classify((document, file.path) for document in documents)
+        parsed_file, contents = self._classify((document, file.path) for document in documents)
+        if self.options.flux and not is_json(file.path):
+            parsed_file = ParsedFile(warn_of_unquoted(parsed_file.items, raw, self.limits))
+        return parsed_file, contents
 
     def build_uncached(
         self, kustomizations: Kustomizations, folder: KustomizeFolder, kustomize: KustomizeRunner

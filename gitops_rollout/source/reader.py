@@ -24,7 +24,13 @@ from gitops_rollout.source.cached_parser import CachedParser, ContentLoader, Par
 from gitops_rollout.source.classify.classification import parse_options_of
 from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import group_documents
-from gitops_rollout.source.file_discovery import DiscoveredFiles, discover_files
+from gitops_rollout.source.file_discovery import DiscoveredFiles, SourceFile, discover_files
+from gitops_rollout.source.flux_scalars import (
+    ReadPublished,
+    list_unquoted,
+    refuse_unpublished,
+    without_unquoted,
+)
 from gitops_rollout.source.helm.chart_files import ChartFiles
 from gitops_rollout.source.helm.origins.lookup import GROUPS
 from gitops_rollout.source.helm.overlays import warn_of_unreached_objects
@@ -105,6 +111,8 @@ class SourceReader:
     """The folders that are not built because they have lost their last reference."""
     listed: Mapping[tuple[str, tuple[str, ...]], DiscoveredFiles] = field(default_factory=dict)
     """The files that were found already, by commit and `paths`."""
+    read_published: ReadPublished | None = None
+    """Without it, a value that Flux reads differently only gets a warning."""
     _layouts: dict[Hashable, tuple[DiscoveredFiles, Layout]] = field(
         default_factory=dict, repr=False, compare=False
     )
@@ -188,7 +196,13 @@ class SourceReader:
         load_content = releases.extend_loader(load_written)
         unpublished = _list_unpublished(by_root)
         parsed = [item for file in parsed_files for item in file.items if id(item) not in unpublished]
-        parsed, load_content = opt_in(parsed, self.parser, load_content)
+        opted_in, load_content = opt_in(parsed, self.parser, load_content)
+        parsed = [
+            self._judge_unquoted(item, unquoted, files[item.file], load_content)
+            if (unquoted := list_unquoted(written))
+            else item
+            for written, item in zip(parsed, opted_in, strict=True)
+        ]
         grouped = group_documents(parsed, self.parser.options)
         grouped = grouped.accept_excused(self.parser.options, load_content)
         grouped, load_content = widen_workload_selectors(grouped, load_content)
@@ -255,6 +269,22 @@ class SourceReader:
             ),
         ).without_irrelevant_warnings()
         return add_autoscaler_warnings(source, grouped.accepted_objects.values(), self.default_policy)
+
+    def _judge_unquoted(
+        self, item: SourceItem, warnings: Sequence[Problem], file: SourceFile, load_content: LoadContent
+    ) -> SourceItem:
+        """Keep these warnings only for a document that gets published, and refuse it if a value is new."""
+        item = without_unquoted(item)
+        is_passed_on = item.category is ItemCategory.OTHER and self.publishes_passthrough
+        if item.problems or not (is_passed_on or item.category is ItemCategory.SPEC):
+            return item
+        item = item.with_warnings(warnings)
+        if self.read_published is None:
+            return item
+        raw = self.parser.repository.blob(file.oid)
+        return refuse_unpublished(
+            item, raw, load_content(item), self.parser.limits, self.read_published(item)
+        )
 
     def _find_releases(
         self, commit: str, parsed_files: Sequence[ParsedFile], load_content: LoadContent | None = None

@@ -12,14 +12,14 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import load
 from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.scalars import FLUX_TEXT_WORDS
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
-from gitops_rollout.source.helm.objects import _flatten, find_differences, get_field
+from gitops_rollout.source.flux_scalars import find_flux_differences
+from gitops_rollout.source.helm.objects import _flatten
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.folders import Kustomizations, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, read_kustomization
@@ -122,19 +122,7 @@ class Builder:
 
     def is_read_otherwise_by_flux(self, path: str) -> bool:
         """Return whether a manifest has an unquoted `yes`, date or the like that Flux reads otherwise."""
-        raw = self.contents.get(path, b"")
-        try:
-            ours = load(raw, self._parser.limits)
-            theirs = load(raw, self._parser.limits, text_words=FLUX_TEXT_WORDS, respells_times=True)
-        except Unreadable:
-            return False
-        for plain, built in zip(ours, theirs, strict=True):
-            for steps in find_differences(plain.value, built.value):
-                is_annotation = steps[:2] == ("metadata", "annotations")
-                # Kustomize leaves a date in an annotation as it is.
-                if not (is_annotation and isinstance(get_field(plain.value, steps), str)):
-                    return True
-        return False
+        return any(find_flux_differences(self.contents.get(path, b""), self._parser.limits))
 
     def search(self, pattern: str, word: str = "") -> Iterator[Built]:
         """Yield the objects of the files that match a pattern and have a word, as they are written."""

@@ -15,9 +15,10 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cache, lru_cache
 
-from gitops_rollout.api.json_values import Object, at, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.load import load_published
 from gitops_rollout.documents.published_manifest import read_object as read_object  # noqa: PLC0414  # re-exported
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
 from gitops_rollout.output.dropped_folders import render_dropped_folders
@@ -42,6 +43,7 @@ from gitops_rollout.passthrough.reference_index import DATA_KINDS, parse_object
 from gitops_rollout.reconcile.chart_record import ChartRecord
 from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 
@@ -103,6 +105,19 @@ def object_path(key: ObjectKey) -> str:
 def object_item(path: str) -> NamespacedName:
     """Return the identifier of an object's file in the mass deletion guard."""
     return path.partition("/")[0], path
+
+
+def read_published_forms(output: Output, item: SourceItem) -> list[Json]:
+    """Read a source document's published file, and the folder of the workload that has its name."""
+    if output.head is None:
+        return []
+    repository = output.repository
+    key = ObjectKey(item.namespace, item.group, item.kind, item.name)
+    files = [repository.read(output.head, output.path(object_path(key)))]
+    if (item.namespace, item.name) in output.workload_trees:
+        entries = repository.walk(output.head, output.path(item.namespace, item.name))
+        files += [repository.blob(entry.oid) for entry in entries if entry.path.endswith(".yaml")]
+    return [value for raw in files for value in load_published(raw)]
 
 
 def read_passthrough(source: Source, output: Output) -> PassThrough:

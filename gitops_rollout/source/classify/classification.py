@@ -111,6 +111,8 @@ class ParseOptions:
     """Whether pass-through objects are published. If not, their own tool still runs hooks and decrypts."""
     applies: bool = False
     """Whether gitops-rollout applies the output itself, so that nothing decrypts SOPS."""
+    flux: bool = False
+    """Whether the pipeline is one for Flux, which reads some unquoted values differently."""
 
     @cached_property
     def certain_kinds(self) -> Mapping[tuple[str, str], Kind]:
@@ -155,6 +157,7 @@ class ParseOptions:
             self.secrets,
             self.publishes_passthrough,
             self.applies,
+            self.flux,
         ]
         return hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:16]
 
@@ -167,6 +170,7 @@ def parse_options_of(pipeline: Pipeline, kinds: Mapping[tuple[str, str], Kind]) 
         pipeline.secrets,
         pipeline.publishes_passthrough,
         pipeline.apply,
+        pipeline.output.flux,
     )
 
 
