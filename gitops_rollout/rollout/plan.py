@@ -92,7 +92,6 @@ PHASES: tuple[Phase, ...] = (
     update_waking,  # leave stable at zero replicas if a scale-up comes with a new revision
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
     record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
-    record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
@@ -101,6 +100,7 @@ PHASES: tuple[Phase, ...] = (
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
     rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
+    record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
     update_planned_counts,  # resize a planner's workers for the step, and hand their counts back

@@ -18,7 +18,7 @@ from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies import graphs, live_ordinals
-from gitops_rollout.rollout.strategies.own_sizes import stable_counts
+from gitops_rollout.rollout.strategies.own_sizes import Sizes, stable_counts
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import broken_replicas, routing
@@ -191,18 +191,19 @@ def _revert_upper_half(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     before_merge = (
         routing.component_splits(kind, builder.history, previous) if previous and was_rolling_out else splits
     )
-    observed = dict(live_ordinals.first_candidates(inputs, builder))
-    # The replicas that wait for room are the lowest of the candidate, and cannot serve meanwhile.
-    for name, ready in count_ready_beside_pending(inputs, builder).items():
-        if name in splits and name in observed:
-            observed[name] = max(observed[name], splits[name].total - ready)
-    return _with_partition(
-        builder,
-        {
-            name: split.ordinal_rollback_partition(observed.get(name, before_merge[name].stable))
-            for name, split in splits.items()
-        },
-    )
+    first_candidates = live_ordinals.first_candidates(inputs, builder)
+    ready = count_ready_beside_pending(inputs, builder)
+    partition = {}
+    for name, split in splits.items():
+        # The replicas that only stable's higher count has hold no GPUs, so their return frees none.
+        own = Sizes.of(kind, state, name).candidate
+        total = own if max(1, split.stable) < own < split.total else split.total
+        first = first_candidates.get(name, before_merge[name].stable)
+        # The replicas that wait for room are the lowest of the candidate, and cannot serve meanwhile.
+        if name in ready and name in first_candidates:
+            first = max(first, total - ready[name])
+        partition[name] = replace(split, total=total).ordinal_rollback_partition(first)
+    return _with_partition(builder, partition)
 
 
 def count_ready_beside_pending(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:

@@ -16,6 +16,8 @@ from gitops_rollout.rollout.strategies.traits import strategy_traits
 
 
 def record_unplaced_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    if builder.previous is not None and builder.previous.published.weight != builder.state.published.weight:
+        return builder  # a commit changes the route or the workload, because they sync in any order
     unplaced = _count_unplaced(inputs, builder)
     return (
         builder if unplaced == builder.state.unplacedStable else builder.with_state(unplacedStable=unplaced)
