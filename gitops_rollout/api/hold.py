@@ -29,6 +29,8 @@ class HoldKind(StrEnum):
     ROOM = "Room"
     """The GPUs that a serving pod frees might not reach its successor."""
     QUEUE = "Queue"
+    SYNC = "Sync"
+    """Under Manual proof, the route that takes a revision's last traffic may not be in effect yet."""
     OTHER = "Other"
     """A caller of the Python API gave only a text."""
     CLUSTER_UNREACHABLE = "ClusterUnreachable"

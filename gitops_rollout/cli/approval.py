@@ -4,9 +4,11 @@ Without a forge, the branch is merged with Git. With one, its pull request is me
 so that neither command can get around branch protection.
 """
 
+import time
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.steps import RESERVED_STEPS
 from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
@@ -18,13 +20,14 @@ from gitops_rollout.forge.pull_requests import gate_status
 from gitops_rollout.gates.metadata import gate_of
 from gitops_rollout.git.user_identity import current_user_identity
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.net.progress import report_progress
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.ports import Forge
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, check_gate, merge_gate
 from gitops_rollout.report.command_result import CommandResult
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
+from gitops_rollout.rollout.state.gate import DRAINED, TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.inputs import Command
 
 
@@ -122,6 +125,13 @@ def _merge_as_service(delivery: Delivery, runner: PipelineRunner, step: str | No
 def _find_open_gate(delivery: Delivery, runner: PipelineRunner, step: str | None) -> GateToMerge:
     """Return the gate that can be merged now. Raises Refused if there is none, or it is not for `step`."""
     workload = find_workload(runner.status(datetime.now(UTC)), delivery.target)
+    hold = workload.hold
+    if hold is not None and hold.kind is HoldKind.SYNC and hold.until and step in (None, DRAINED):
+        # The wait is short, and a script that approves one gate after another should not fail at it.
+        report_progress(f"Waiting for {hold.message}")
+        time.sleep(max(0.0, (hold.until - datetime.now(UTC)).total_seconds()))
+        delivery.run_pass(runner, {})
+        workload = find_workload(runner.status(datetime.now(UTC)), delivery.target)
     name, gate = workload_ref(workload.key), workload.gate
     if workload.blocked:
         raise Refused(f"{name} is blocked: {'; '.join(map(str, workload.blocked))}")

@@ -414,7 +414,7 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
         wait = Wait(*(text.format(**values) for text in wait))
     elif wait == "room" and (room := find_room_wait(report)):
         wait = _waiting_for_room(room, target)
-    elif wait == "hold" or (report.gate is None and report.hold is not None):
+    elif wait == "hold" or (report.hold and (report.gate is None or report.hold.kind is HoldKind.SYNC)):
         wait = _waiting_for_hold(report, until)
     elif wait == "check":
         wait = _waiting_for_check(report, target)

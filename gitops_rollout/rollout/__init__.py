@@ -23,6 +23,7 @@ A due gate can wait in these ways, which the `Plan` reports:
 
 The layers, from top to bottom:
 
+- `route_sync`: delays a plan's gate `drained` while an unobserved route may not be in effect.
 - `plan`: the entry points.
 - `controller_profile`: keeps a running rollout on the controller behaviour that it began with.
 - `phases`: the stages of one plan.

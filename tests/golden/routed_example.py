@@ -104,6 +104,8 @@ def start_example(folder: Path) -> World:
 def merge_steps(world: World, *steps: str) -> None:
     """Merge the gates of these steps in order, checking that each is the open one."""
     for step in steps:
+        if step == "drained":
+            world.settle()  # it opens only after a wait
         assert open_step(world) == step
         world.merge()
         world.settle()

@@ -105,7 +105,6 @@ def test_random_mistakes_break_no_invariant(scenario, seed):
     assert run_findings(scenario, faults, seed) == []
 
 
-@pytest.mark.xfail(strict=True, reason="without proof, `drained` is merged before the gateway has the route")
 @pytest.mark.parametrize("seed", [126, 138])
 def test_frequent_commits_and_holds_cut_no_request(seed):
     faults = Faults(changes=0.5, obstacles=0.15, orders=0.1, scaling=0.1)

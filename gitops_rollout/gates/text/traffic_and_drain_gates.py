@@ -44,6 +44,11 @@ def _without_merge(limit: str) -> str:
     return f"If nobody merges, that happens automatically {limit} after the last commit."
 
 
+def _describe_idle(revision: str) -> str:
+    """An applied route is not enough: Kthena's router and kube-proxy do not report when they follow it."""
+    return f"no new request reaches {revision}, and its in-flight requests have finished"
+
+
 def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]:
     """Return the body of the gate that confirms that a revision has drained, so that its pods may stop."""
     state = context.state
@@ -53,7 +58,7 @@ def drained_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     draining = state.draining_revision
     facts = [
         f"the route without {draining} is applied, and {describe_acceptance(state)}",
-        f"the in-flight requests of {draining} have finished{in_flight_note(context, draining)}",
+        f"{_describe_idle(draining)}{in_flight_note(context, draining)}",
     ]
     if senders := stopped_senders(context.kind, context.history, state, draining):
         facts[1] = f"its pods of {', '.join(sorted(senders))} are gone, not only terminating"
@@ -131,7 +136,7 @@ def parallel_drained_lines(context: GateContext, stable_replicas: Thresholds) ->
     )
     facts = (
         f"the current route is applied, and {describe_acceptance(state)}",
-        "the pods to be removed have drained"
+        _describe_idle(state.stable)
         if state.published.traffic_percent == 100
         else "stable's pods finish their requests when they are deleted (preStop)",
     )

@@ -30,6 +30,7 @@ from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.rollout.controller_profile import select_profile
 from gitops_rollout.rollout.phases.timing import SOURCE_UNREADABLE, find_unknown_policy
 from gitops_rollout.rollout.plan import Plan, hold_gate_without_source, why_command_refused
+from gitops_rollout.rollout.route_sync import hold_drained_gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.traffic.routing import published_route
 
@@ -81,6 +82,11 @@ def _excuse_unread_crd(case: _Case) -> Plan:
     return excuse_known_problems(case.inputs.kind, case.planned(), case.published, case.inputs.now)
 
 
+def _hold_drained_gate(case: _Case) -> Plan:
+    open_gates = partial(_list_open_gates, case.git, case.inputs)
+    return hold_drained_gate(case.inputs.kind, case.planned(), case.published, case.inputs.now, open_gates)
+
+
 _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     # Run the planner, and hold a revision that an earlier pipeline has not cleared.
     _run_planner,
@@ -106,6 +112,8 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     lambda c: keep_running_revisions(c.planned(), c.published, c.location, c.cluster),
     # Only warn of a problem that the cluster's unread CRD may not have.
     _excuse_unread_crd,
+    # Under Manual proof, open no gate `drained` before its route has had time to take effect.
+    _hold_drained_gate,
 )
 """The rules that make a plan, in order. Each one judges the plan of the rules above it."""
 

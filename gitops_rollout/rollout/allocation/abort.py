@@ -25,12 +25,10 @@ from gitops_rollout.rollout.allocation.abort_evidence import Evidence, LiveRoute
 from gitops_rollout.rollout.allocation.model import Action, Move
 from gitops_rollout.rollout.allocation.next_move import next_move
 from gitops_rollout.rollout.state.abort import Abort, Cause, Stage
-from gitops_rollout.rollout.state.time_limits import TimeLimits
+from gitops_rollout.rollout.state.time_limits import SYNC_TIME, TimeLimits
 
 _FIRST_SAMPLES = timedelta(minutes=1)
 """The time in which metrics, if there are any, show the requests in flight."""
-_SELECTOR_DELAY = timedelta(minutes=2)
-"""The time in which Flux or Argo CD usually applies a commit."""
 
 
 class Partition(Enum):
@@ -216,7 +214,7 @@ def _can_stop_under_old_selector(abort: Abort, seen: Evidence, now: datetime) ->
         return True
     if abort.was_selected_alone or not route.selects_candidate:
         return False
-    return route.is_sync_known or now - (abort.since or now) >= _SELECTOR_DELAY
+    return route.is_sync_known or now - (abort.since or now) >= SYNC_TIME
 
 
 def _keeps_clients_on_candidate(abort: Abort, seen: Evidence, now: datetime) -> bool:

@@ -8,6 +8,8 @@ from gitops_rollout.api.policy.policy import Policy, Timeouts
 
 SCHEDULING_TIME = timedelta(minutes=1)
 """An ordinary wait for the scheduler."""
+SYNC_TIME = timedelta(minutes=2)
+"""The time in which Flux or Argo CD usually applies a commit."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

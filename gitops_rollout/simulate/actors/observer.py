@@ -202,18 +202,17 @@ class SimulatedObserver:
         )
 
     def observe_as_reviewer(self) -> Observation:
-        """Return the facts as a reviewer sees them: draining is judged by requests in flight, not
-        by a timer.
-        """
+        """Return the facts as a reviewer sees them: a drain is judged by requests, not by a timer."""
         observation = observe_world(self.world)
         answers = {
             fact: answer
             for fact, answer in observation.answers.items()
             if fact.type not in self.always_hidden
         }
+        busy = self.world.snapshot.traffic_split.revisions | self.world.snapshot.draining
         for fact, answer in answers.items():
             if fact.type is FactType.DRAINED and answer is not Answer.UNKNOWN:
-                answers[fact] = Answer.NO if fact.subject in self.world.snapshot.draining else Answer.YES
+                answers[fact] = Answer.NO if fact.subject in busy else Answer.YES
         return replace(observation, answers=answers)
 
     def passes_checks(self, revision: str | None) -> bool:

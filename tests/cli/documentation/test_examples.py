@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ import pytest
 
 from docs.generators.picture import PICTURE, render_picture
 from gitops_rollout.cluster.observe.sync_status import SYNCED, compare_with_live
+from gitops_rollout.rollout import route_sync
 from tests import programs
 from tests.cli.shell import BIN, Team, create_team
 from tests.cli.support.builds import build_every_commit
@@ -149,7 +151,9 @@ def played(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     assert team("once").code == 0
     team.commit({example.file: text.replace(example.old, example.new)})
     assert team("once").code == 0
-    steps = approve_all(team, example.workload)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(route_sync, "SYNC_TIME", timedelta())  # so are two minutes, before `drained`
+        steps = approve_all(team, example.workload)
     return CompletedExample(
         example, team, steps, build_every_commit(team.output, tmp_path_factory.mktemp("built"))
     )
@@ -210,6 +214,23 @@ def approve_all(team: Team, workload: str) -> list[str]:
 
 def test_the_picture_of_the_readme_is_a_run_of_the_first_example(tmp_path: Path) -> None:
     assert render_picture(tmp_path) == PICTURE.read_text(encoding="utf-8"), "make docs draws it again"
+
+
+def test_approve_waits_for_the_route_instead_of_failing(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(route_sync, "SYNC_TIME", timedelta(seconds=3))
+    example = next(example for example in EXAMPLES if "drained" in example.steps)
+    specs = ROOT / "examples" / example.folder / "specs"
+    team.copy(specs)
+    assert team("once").code == 0
+    text = (specs / example.file).read_text(encoding="utf-8")
+    team.commit({example.file: text.replace(example.old, example.new)})
+    assert team("once").code == 0
+    target = (f"{kind_alias(team)}/{example.workload}", "-n", "serving")
+    for step in example.steps[:2]:
+        assert team("gate", "approve", *target, "--step", step).code == 0
+    assert team("abort", *target).code == 0
+    for step in ("stable-traffic", "drained"):
+        assert team("gate", "approve", *target, "--step", step).code == 0
 
 
 def test_soak_of_an_example_blocks_the_next_approval(team: Team) -> None:

@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
@@ -104,11 +105,20 @@ class World:
             return pipeline.run_pass(self.now, {self.workload: command} if command else None)
 
     def settle(self) -> Report:
-        """Run passes until one writes nothing. Fail if four in a row write."""
+        """Run passes until one writes nothing. Fail if four in a row write.
+
+        If the gate `drained` then waits for its route to take effect, let that time pass and go on.
+        """
         for _ in range(4):
             report = self.poll()
-            if report.had_nothing_to_push:
+            if not report.had_nothing_to_push:
+                continue
+            holds = (workload.hold for workload in report.workloads if workload.hold)
+            ends = [hold.until for hold in holds if hold.kind is HoldKind.SYNC]
+            if not ends:
                 return report
+            self.now = max(ends)
+            return self.settle()
         raise AssertionError("the passes come to no end")
 
     def later(self, **span: float) -> None:

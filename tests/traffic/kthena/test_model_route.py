@@ -230,7 +230,8 @@ def test_refusal_of_the_smallest_policy_names_all_that_is_missing():
 
 @pytest.mark.slow
 def test_rollout_from_one_role_to_prefill_and_decode(tmp_path):
-    team, files = create_team(tmp_path), with_spec(EXAMPLE, "rollout.yaml", steps=[{"replicas": "100%"}])
+    team = create_team(tmp_path)
+    files = with_spec(EXAMPLE, "rollout.yaml", steps=[{"replicas": "100%"}], timeouts={"drain": "0s"})
 
     def merge_all_gates():
         steps = []
