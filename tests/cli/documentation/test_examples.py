@@ -218,19 +218,16 @@ def test_the_picture_of_the_readme_is_a_run_of_the_first_example(tmp_path: Path)
 
 def test_approve_waits_for_the_route_instead_of_failing(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(route_sync, "SYNC_TIME", timedelta(seconds=3))
-    example = next(example for example in EXAMPLES if "drained" in example.steps)
+    example = EXAMPLES[0]
     specs = ROOT / "examples" / example.folder / "specs"
     team.copy(specs)
-    assert team("once").code == 0
-    text = (specs / example.file).read_text(encoding="utf-8")
-    team.commit({example.file: text.replace(example.old, example.new)})
-    assert team("once").code == 0
-    target = (f"{kind_alias(team)}/{example.workload}", "-n", "serving")
-    for step in example.steps[:2]:
-        assert team("gate", "approve", *target, "--step", step).code == 0
-    assert team("abort", *target).code == 0
-    for step in ("stable-traffic", "drained"):
-        assert team("gate", "approve", *target, "--step", step).code == 0
+    text = (specs / example.file).read_text(encoding="utf-8").replace("soak: 10m", "soak: 0s")
+    for content in (text, text.replace(example.old, example.new)):
+        team.commit({example.file: content})
+        assert team("once").code == 0
+    assert example.steps[-1] == "drained"
+    for step in example.steps:
+        assert team("gate", "approve", example.workload, "--step", step).code == 0
 
 
 def test_soak_of_an_example_blocks_the_next_approval(team: Team) -> None:

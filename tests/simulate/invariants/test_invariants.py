@@ -15,7 +15,7 @@ from gitops_rollout.simulate.source import AFTER
 from tests.drawn import LONG, SEED, drawn
 from tests.simulate.support.fault_groups import FAULT_GROUPS
 from tests.simulate.support.mistake_sweep import finish, moments
-from tests.simulate.support.runs import ALL_SCENARIO_NAMES, FAILING_RUNS, run, run_findings, run_seeds
+from tests.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
 from tests.simulate.support.state_explorer import fork
 
 pytestmark = pytest.mark.slow
@@ -134,17 +134,6 @@ def test_many_random_steps_find_nothing(policy: str, faults: str, part: int, rec
     steps = run_seeds(policy, faults, range(first, first + 1_000), share)
     record_property("explored", f"{steps} steps from seed {first} on in {time.monotonic() - began:.0f} s")
     assert steps >= share
-
-
-@pytest.mark.parametrize(
-    ("policy", "faults", "seed"),
-    [
-        pytest.param(*case, marks=pytest.mark.xfail(strict=True, raises=AssertionError, reason=reason))
-        for case, reason in FAILING_RUNS.items()
-    ],
-)
-def test_a_run_with_a_known_fault_finds_nothing(policy: str, faults: str, seed: int) -> None:
-    assert run_findings(policy, faults, seed) == []
 
 
 def test_the_death_of_a_group_beyond_a_gap_is_not_blamed_on_the_service() -> None:

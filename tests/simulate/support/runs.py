@@ -120,14 +120,10 @@ def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
     return simulation.world.violations
 
 
-FAILING_RUNS: dict[tuple[str, str, int], str] = {}
-"""Known faults by scenario, faults and seed. Each runs as an expected failure instead of in `run_seeds`."""
-
-
 def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:
     """Simulate seed after seed until `steps` steps are done, and return their number. Fail on a violation."""
     total = 0
-    for seed in (seed for seed in seeds if (policy, faults, seed) not in FAILING_RUNS):
+    for seed in seeds:
         print(f"{policy}, {faults}, seed {seed}")  # identifies the run if it raises
         simulation = run(policy, faults, seed)
         broken = [str(finding) for finding in simulation.world.violations]
