@@ -14,6 +14,9 @@ spec:
       - path: rollouts/*/_services
   syncPolicy:
     preserveResourcesOnDeletion: true
+  # On call sets these to pause one Application while Git is unavailable.
+  preservedFields:
+    annotations: [argocd.argoproj.io/skip-reconcile, gitops-rollout.io/paused-for]
   template:
     metadata:
       # rollouts.serving.services

@@ -14,6 +14,9 @@ spec:
       directories:
       - path: rollouts/*/*/capacity
       - path: rollouts/*/*/traffic
+  # On call sets these to pause one Application while Git is unavailable.
+  preservedFields:
+    annotations: [argocd.argoproj.io/skip-reconcile, gitops-rollout.io/paused-for]
   template:
     metadata:
       name: '{{index .path.segments 1}}.{{index .path.segments 2}}.{{.path.basename}}'

@@ -20,7 +20,16 @@ spec:
       labels: {severity: critical}
       annotations:
         summary: No pass of {{ $labels.pipeline }} has succeeded for {{ $value | humanizeDuration }}
-        description: Merged gates have no effect, and nothing is aborted automatically. The log names the error.
+        description: Merged gates have no effect, and no abort can be recorded. The log names the error.
+    - alert: RolloutRollbackDue
+      expr: max by (pipeline, namespace, kind, workload, why) (rollout_rollback_due) == 1
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $labels.namespace }}/{{ $labels.workload }} in {{ $labels.pipeline }} must be rolled back, but Git is unavailable"
+        description: >-
+          {{ with printf "rollout_rollback_due{pipeline=%q,namespace=%q,workload=%q}" $labels.pipeline $labels.namespace $labels.workload | query }}{{ . | first | label "cause" }}. {{ end }}This
+          moves the traffic without Git, or prints the commands for that:
+          `kubectl exec deploy/gitops-rollout -n gitops-rollout -- gitops-rollout abort {{ $labels.kind }}/{{ $labels.workload }} -n {{ $labels.namespace }} --pipeline {{ $labels.pipeline }}`
     # Both leave out `reason`, so that an error that changes does not restart `for`.
     - alert: RolloutApplyFailing
       expr: max by (pipeline, namespace, workload) (rollout_failure{component="apply"}) == 1

@@ -35,6 +35,7 @@ class HoldKind(StrEnum):
     """A caller of the Python API gave only a text."""
     CLUSTER_UNREACHABLE = "ClusterUnreachable"
     SOURCE_UNREADABLE = "SourceUnreadable"
+    OUTPUT_UNAVAILABLE = "OutputUnavailable"
     FREED_ROOM = "FreedRoom"
     """The rollouts in `subject` are freeing room for its pending pods. This holds deadlines, but no gate."""
 

@@ -8,6 +8,8 @@ waits for the running service to reply.
 A pass that cannot count stable's ready pods only records an abort. This process then waits for the service's
 next commit, and carries out the abort itself if none comes. Any later pass does so if this process is killed.
 
+If neither route works, an abort becomes an emergency stop.
+
 Only the service's own account maintains pull requests. With any other token, a command pushes the output
 branch or writes one comment, and nothing else.
 """
@@ -22,6 +24,7 @@ from functools import cached_property
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cli.emergency_stop import stop_without_git
 from gitops_rollout.cli.fallback_cache import FallbackCache
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.errors import (
@@ -45,6 +48,7 @@ from gitops_rollout.net.progress import report_progress
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.pipeline.connections import connect_forge
+from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.wiring import Commands
 from gitops_rollout.ports import Forge
@@ -68,6 +72,8 @@ _POLL_SECONDS = 2.0
 _APPLY_TRIES = 3
 _PASS_SECONDS = 10
 """The time that a service gets for the pass that begins a recorded abort."""
+_OUTAGE_SECONDS = 10
+"""How long an abort waits for a server that the service has found unavailable."""
 _MAX_ABORT_DELAY = 60
 """The most seconds that a recorded abort waits, however rarely the service polls."""
 
@@ -132,6 +138,24 @@ class Delivery:
         The service is asked only if there is a forge, the command has a `/rollout` form, and either
         publishing failed or a user's abort was pushed but could not be applied to the cluster.
         """
+        if command.kind is not CommandKind.ABORT or self.together:
+            return self._publish_or_send(command)
+        key = self.target.key
+        self.cache.is_urgent = True
+        try:
+            if has_outage(self.target.selected_pipeline.settings, self.pipeline):
+                self.cache.run(lambda runner: runner.check_output(_OUTAGE_SECONDS))
+            return self._publish_or_send(command)
+        except (*OUTPUT_ERRORS, *FORGE_ERRORS) as error:
+            if stopped := stop_without_git(self.cache, key, command, error):
+                return CommandOutcome([stopped[0]], stopped[1])
+            if self.pipeline.uses_cluster:
+                error.add_note(
+                    "while Git is unavailable, run it in the service's pod, which knows the last commit"
+                )
+            raise
+
+    def _publish_or_send(self, command: Command) -> CommandOutcome:
         can_send = self.pipeline.forge is not None and command.kind not in _WITHOUT_COMMENT
         self.cache.is_urgent = stops_rollouts({self.target.key: command})
         first = replace(command, _may_wait=self.cache.is_urgent and self.pipeline.observes)

@@ -21,6 +21,7 @@ from gitops_rollout.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.validation.names import may_be_revision_object
 from gitops_rollout.output.listing import Output, read_inventory, read_output, read_workload_kind
+from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
 from gitops_rollout.pipeline.runner import PipelineRunner
 
 _PROBE_SECONDS = 10
@@ -117,7 +118,10 @@ def _search(selected: SelectedPipeline, name: WorkloadName, *, probe: bool) -> _
     def search(runner: PipelineRunner) -> _Listing:
         refs = runner.output.refs(branch)
         runner.output.fetch(refs)
-        output = read_output(runner.output, refs.get(branch), pipeline.output.root)
+        return search_commit(runner, refs.get(branch))
+
+    def search_commit(runner: PipelineRunner, commit: str | None) -> _Listing:
+        output = read_output(runner.output, commit, pipeline.output.root)
         named = [key for key in _published(output, name, {name.name}) if name.allows(key)]
         # With a kind, the default namespace wins, as it does in kubectl.
         in_default = [key for key in named if name.kind and key.namespace == pipeline.default_namespace]
@@ -128,14 +132,20 @@ def _search(selected: SelectedPipeline, name: WorkloadName, *, probe: bool) -> _
         similar = set(similar_names(name.name, (folder for _, folder in output.workload_trees)))
         return _Listing(selected, similar=tuple(_published(output, name, similar)))
 
+    cache = FallbackCache(settings, pipeline, is_urgent=True, plans=False)
     try:
-        if probe:
+        if probe or has_outage(settings, pipeline):
             impatient = replace(settings, timeout=min(settings.timeout, _PROBE_SECONDS))
             FallbackCache(impatient, pipeline, is_urgent=True, plans=False).run(
                 lambda runner: runner.output.refs(branch)
             )
-        return FallbackCache(settings, pipeline, is_urgent=True, plans=False).run(search)
+        return cache.run(search)
     except RolloutError as error:
+        # A known commit can show that the pipeline has the workload, but not that it lacks it.
+        with suppress(RolloutError):
+            known = cache.run(lambda runner: search_commit(runner, runner.known_head or None))
+            if known.named and isinstance(error, OUTPUT_ERRORS):
+                return known
         return _Listing(selected, error=error)
 
 

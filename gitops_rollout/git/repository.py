@@ -12,11 +12,13 @@ Network access: `refs` always contacts the remote, and `fetch` only for missing 
 only if it still points to the commit that the caller read.
 """
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path
 from typing import TypeVar
 
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.errors import CloneDamaged, PushRejected, Refused, RemoteUnavailable
 from gitops_rollout.git.clone import CacheUnwritable, Clone
 from gitops_rollout.git.fast_import import CommitIdentity, FastImporter
@@ -49,6 +51,16 @@ def open_repository(remote: Remote, clone_path: Path, identity: CommitIdentity) 
         clone.close()
         raise CacheUnwritable(clone.path, error.strerror) from error
     return GitRepository(remote, clone, identity)
+
+
+def read_last_head(clone_path: Path) -> str:
+    """Return the commit at which a clone last fetched or pushed its indexed branch; empty if unknown."""
+    commit = (_head_file(clone_path).load() or {}).get("commit", "")
+    return commit if re.fullmatch("[0-9a-f]{40}", commit) else ""
+
+
+def _head_file(clone_path: Path) -> CacheFile[dict[str, str]]:
+    return CacheFile(clone_path.with_name(f"{clone_path.name}.head.json"), dict[str, str])
 
 
 class GitRepository:
@@ -93,11 +105,18 @@ class GitRepository:
         self._fetched |= {checked_ref(ref): checked_oid(commit) for ref, commit in refs.items()}
         try:
             gone = self._fetch_missing(refs)
+        except CacheUnwritable:
+            raise
         except CloneDamaged:
             self._rebuild()
             gone = [ref for ref, commit in refs.items() if not self._objects.has(commit)]
         if gone:
             raise RemoteUnavailable(f"{', '.join(gone)} moved while it was read, and its commit is gone")
+        self._remember_head(refs.get(self._indexed_ref))
+
+    def _remember_head(self, commit: str | None) -> None:
+        if commit and commit != read_last_head(self._clone.path):
+            _head_file(self._clone.path).save({"commit": commit})
 
     def push(self, updates: Sequence[RefUpdate]) -> None:
         """Move refs on the remote atomically, each only if it is still at `old` (or already at `new`).
@@ -122,6 +141,8 @@ class GitRepository:
         for update in updates:
             if update.new is None:
                 self._fetched.pop(update.ref, None)
+            elif update.ref == self._indexed_ref:
+                self._remember_head(update.new)
 
     # Operations on the clone.
 
@@ -224,6 +245,8 @@ class GitRepository:
         """Run `action`. If the clone is damaged, rebuild it and retry once."""
         try:
             return action()
+        except CacheUnwritable:
+            raise  # the clone is intact, and a full disk might not take it again
         except CloneDamaged:
             self._rebuild()
             return action()

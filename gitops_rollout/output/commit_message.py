@@ -177,6 +177,7 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
             "a merge or an edit was reverted",
         ),
         (published.is_untouched and before.health != after.health, _describe_health(before, after)),
+        (published.is_untouched and published.needs_commit, "record what happened while Git was unavailable"),
         (published.is_untouched, Wording.BOOKKEEPING),
     )
     return next((description for applies, description in rows if applies), "revert a manual edit")

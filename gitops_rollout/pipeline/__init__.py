@@ -8,5 +8,6 @@ these modules do I/O.
 `single_pass` runs the pass of a command such as `once`. `borrowed_cache` copies a cache that another pass has
 locked. `schemas` chooses each kind's schema, from `crd_files`, the cluster or the bundled ones.
 `other_pipelines` reads the pipelines that `after` connects with this one. `unowned_roots` warns of
-published folders that have lost their pipeline.
+published folders that have lost their pipeline. `outage_watch` goes on without the output branch, and
+`outage_log` keeps its findings.
 """

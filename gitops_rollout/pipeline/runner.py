@@ -31,6 +31,7 @@ from gitops_rollout.errors import (
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.gates.branches import without_drafts
 from gitops_rollout.git.dry_run import DryRunRepository, PinnedRepository
+from gitops_rollout.git.transport import limit_timeouts
 from gitops_rollout.net.progress import report_progress
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import changed_sync_folders
@@ -42,8 +43,10 @@ from gitops_rollout.pipeline.connections import (
 )
 from gitops_rollout.pipeline.diagnosis import check_forge, with_recorded_failures
 from gitops_rollout.pipeline.other_pipelines import OtherClones, RecordReader
+from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS
+from gitops_rollout.pipeline.outage_watch import OutageWatcher
 from gitops_rollout.pipeline.unowned_roots import UnownedRoots
-from gitops_rollout.pipeline.wiring import Commands, PipelineParts, is_urgent
+from gitops_rollout.pipeline.wiring import Commands, is_urgent
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
 from gitops_rollout.reconcile.pass_cache import (
     PassCache,
@@ -65,17 +68,19 @@ _CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
 
 
 @dataclass(slots=True)
-class PipelineRunner(PipelineParts):
+class PipelineRunner(OutageWatcher):
     """One pipeline with its repositories open. Get one from `open_pipeline`."""
 
     _other_clones: OtherClones = field(default_factory=OtherClones, kw_only=True)
+    watch_report: Report | None = field(default=None, kw_only=True)
+    """The workloads that `run_pass` has watched, after it could not use the output branch."""
 
     def run_pass(self, now: datetime, commands: Commands | None = None) -> Report:
         """Run one pass, and carry out the users' `commands` as part of it."""
         commands = commands or {}
-        self._send_router_policies()
         with self._recording_errors(commands, now):
-            with self._answering_comments_on_error(commands, now):
+            with self._answering_comments_on_error(commands, now), self._watching_on_error(commands, now):
+                self._send_router_policies()
                 report = self.reconcile_and_apply(now, commands)
             report = self._sync_gate_pull_requests(report, now)
             report = self._publish_status(report, now)
@@ -114,6 +119,11 @@ class PipelineRunner(PipelineParts):
         if report is not None and report.commits and self.pipeline.gate_group and commands:
             report = self._sync_gate_groups(report)
         return report and self._with_cluster_failures(report)
+
+    def check_output(self, seconds: float) -> None:
+        """Raise the error of the output's server, unless it answers within this time."""
+        with limit_timeouts(seconds):
+            self.output.refs(self._output_ref)
 
     def update_pull_requests_of(self, report: Report, now: datetime) -> Report:
         """Open and close the pull requests of an urgent pass's workloads."""
@@ -193,13 +203,16 @@ class PipelineRunner(PipelineParts):
         if self.prober is not None:
             self.prober.find_proxy = partial(_open_pod_proxy, self.pipeline.cluster)
         try:
+            had_outage = self.outages.read() is not None
             reconciler = self._reconciler(
                 self.output,
                 commands,
-                cache.with_commits_only if router_is_ahead else cache,
+                cache.with_commits_only if router_is_ahead or had_outage else cache,
                 self.earlier_environments,
             )
             report = replace(reconciler, urgent_report=urgent, prober=self.prober).reconcile(now, refs)
+            if had_outage:
+                self.outages.clear()
             if self.sync_requests is not None:
                 self.sync_requests.request(self._changed_folders(report, cache.output_commit))
             if self.pipeline.gate_group and not report.idle:
@@ -306,6 +319,15 @@ class PipelineRunner(PipelineParts):
                     pull_requests.answer_after_failure(error, now)
             raise
 
+    @contextmanager
+    def _watching_on_error(self, commands: Commands, now: datetime) -> Iterator[None]:
+        try:
+            yield
+        except OUTPUT_ERRORS as error:
+            if not commands:
+                self.watch_report = self.keep_watching(error, self.clock() if self.clock else now)
+            raise
+
     # Read-only views
 
     def preview(self, now: datetime, commands: Commands | None = None) -> Report:
@@ -361,13 +383,16 @@ class PipelineRunner(PipelineParts):
 
         With `count_at`, the current time, also count the routable replicas, which lists and probes pods.
         """
-        if (
-            self.cluster_observer is None
-            or (head := self.output.refs(self._output_ref).get(self._output_ref)) is None
-        ):
+        if self.cluster_observer is None:
+            return report
+        head = report.output_commit
+        if report.watched_commit_at is None:
+            refs = self.output.refs(self._output_ref)
+            self.output.fetch(refs)
+            head = refs.get(self._output_ref)
+        if head is None:
             return report
         report_progress("reading the cluster")
-        self.output.fetch({self._output_ref: head})
         root = self.pipeline.output.root
         live = LiveStatus(self.output, root, head, self.kinds, self.cluster_observer, self.committer)
         report = live.with_sync_status(report)
@@ -452,7 +477,10 @@ class PipelineRunner(PipelineParts):
 
     def _save_pass_cache(self, report: Report, previous: PassCache, now: datetime) -> None:
         # Store the refs that the pass read, never newer ones: a later push has not been planned yet.
-        refs_fingerprint = report.refs_fingerprint if report.is_cacheable else ""
+        # An emergency stop may mark a candidate at any time.
+        has_candidate = any(workload.state and workload.state.candidate for workload in report.workloads)
+        is_cacheable = report.is_cacheable and not (self.pipeline.observes and has_candidate)
+        refs_fingerprint = report.refs_fingerprint if is_cacheable else ""
         # If the source was unreadable, the commit that was processed before is still the latest.
         source = report.source_commit or previous.source_commit
         cache = PassCache(

@@ -64,6 +64,7 @@ from gitops_rollout.pipeline.connections import (
     read_published_workloads,
     resolve_repository_url,
 )
+from gitops_rollout.pipeline.outage_log import FILE_NAME, OutageLog
 from gitops_rollout.pipeline.schemas import PipelineSchemas
 from gitops_rollout.ports import Forge, Metrics, Repository, Routers, SourceRepository
 from gitops_rollout.probe.prober import Prober
@@ -118,6 +119,8 @@ class PipelineParts:
     """The time for an abort that comes up late in a pass. Without it, that of the pass applies."""
     prober: Prober | None = None
     """Set by the service and by `once`, which outlive the probes that a full pass starts."""
+    outage_log: OutageLog | None = None
+    """Set by the service, which keeps it in memory too."""
 
     @classmethod
     @contextmanager
@@ -200,6 +203,10 @@ class PipelineParts:
     def _failure_record(self) -> FailureRecord:
         return FailureRecord(self.pass_cache_file.with_name("failures.json"), self.settings.interval)
 
+    @property
+    def outages(self) -> OutageLog:
+        return self.outage_log or OutageLog(self.pass_cache_file.with_name(FILE_NAME))
+
     def _reconciler(
         self,
         output: Repository,
@@ -230,6 +237,7 @@ class PipelineParts:
             server_dry_run=self._server_dry_run(commands),
             unread_crds=unread_crds,
             reader=self.reader,
+            outage=self.outages.read(),
         )
 
     def _read_source_after(self, output_commit: str | None, commit: str) -> Source:

@@ -18,6 +18,7 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   `moved_workloads` links the gates of a moved workload.
 
 `urgent` is a shorter pass, which publishes aborts and automatic rollbacks without reading the source.
+`watching` replaces a pass while the output branch is unavailable, and `stop_advice` builds its commands.
 
 The subpackage `objects` handles everything outside the workload folders, and `upstream` the API server's dry
 run. `gate_groups` runs after the pass and `gate_approval` implements `gate approve`. Only these two and the

@@ -88,7 +88,7 @@ def _may_act_without_merge(inputs: PlanInput, published: PublishedState) -> bool
     """Return whether a deadline or an abort may move traffic or stop pods, which the cluster can forbid."""
     state = published.file.state
     has_deadlines = state.has_deadlines or state.cleans_up_at_deadline
-    return has_deadlines or (inputs.command is not None and state.published.has_traffic)
+    return has_deadlines or (bool(inputs.command or inputs.stop) and state.published.has_traffic)
 
 
 def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:

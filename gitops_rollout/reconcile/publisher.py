@@ -143,7 +143,7 @@ class Publisher:
         self, location: WorkloadLocation, rendered: RenderedPlan, open_gates: GateRefsByWorkload
     ) -> StagedWorkload:
         """Store the files of a rendered plan and of its gate, and return the references to them."""
-        report = _build_report(location, rendered, self._source_subject)
+        report = build_report(location, rendered, self._source_subject)
         if reverted := tuple(self._reverted_edit(location, rendered)):
             report = replace(report, notes=(*report.notes, *reverted))
         main_changes = self._store(rendered.main_changes)
@@ -466,7 +466,7 @@ def _with_shared_parts(state: State) -> State:
     )
 
 
-def _build_report(
+def build_report(
     location: WorkloadLocation, rendered: RenderedPlan, subject_of: Callable[[str], str]
 ) -> WorkloadReport:
     plan, state, before = rendered.plan, _with_shared_parts(rendered.state), rendered.previous_state

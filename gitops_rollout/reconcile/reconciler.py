@@ -85,6 +85,8 @@ from gitops_rollout.reconcile.publisher import (
 from gitops_rollout.reconcile.removal_guard import guard_removals, hold_objects
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.reuse import AtRest, DecisionReuse
+from gitops_rollout.reconcile.rules.outage import Outage
+from gitops_rollout.reconcile.rules.stop_marks import describe_order
 from gitops_rollout.reconcile.snapshot import (
     RemoteRefs,
     Snapshot,
@@ -159,6 +161,8 @@ class Reconciler:
     """The reader behind `read_source`. Without it, a folder that has lost its last reference is built."""
     shown: WorkloadKey | None = None
     """The workload that a dry run is for. Others are skipped only if the report loses no warning by it."""
+    outage: Outage | None = None
+    """The findings of the passes that could not use the output branch."""
 
     def reconcile(self, now: datetime, listed_refs: RemoteRefs | None = None) -> Report:
         """Reconcile once, and start again from the new heads if a concurrent push wins.
@@ -322,6 +326,10 @@ class Reconciler:
                 # is the revision now being rolled out (`offered`), else the one named, else stable.
                 revision = state.held.revision if state.held else state.offered or revision or state.stable
             yield from command_trailers(key, replace(command, revision=revision))
+        for report in (staged.report for staged in decisions.staged):
+            if report.stop and report.stop.why == "aborted" and report.key not in self.commands:
+                abort = Command(CommandKind.ABORT, reason=describe_order(report.stop))
+                yield from command_trailers(report.key, abort)
 
     def read_snapshot(self, remote_refs: RemoteRefs, before: Snapshot | None = None) -> Snapshot:
         """Fetch and read both repositories at these refs. `before` is the snapshot of the last attempt."""
@@ -424,9 +432,8 @@ class Reconciler:
         )
         if reader is None:
             return self.read_source(commit), None
-        return replace(reader, read_published=partial(read_published_forms, output)).read(
-            commit
-        ), reader.dropped
+        reader = replace(reader, read_published=partial(read_published_forms, output))
+        return reader.read(commit), reader.dropped
 
     def _detect_rewrites(self, remote_refs: RemoteRefs) -> tuple[tuple[Problem, ...], str | None]:
         """Warn about a branch whose head does not descend from the head that the last pass saw.
@@ -484,7 +491,11 @@ class Reconciler:
 
         `queue_reason` names the workloads that it must wait for under `maxConcurrent`.
         """
-        planner = WorkloadPlanner(
+        return self.planner.plan(snapshot, location, now, queue_reason)
+
+    @property
+    def planner(self) -> WorkloadPlanner:
+        return WorkloadPlanner(
             pipeline=self.pipeline,
             commands=self.commands,
             metrics_observer=self.metrics_observer,
@@ -493,8 +504,8 @@ class Reconciler:
             server_dry_run=self.server_dry_run,
             unread_crds=self.unread_crds,
             prober=self.prober,
+            outage=self.outage,
         )
-        return planner.plan(snapshot, location, now, queue_reason)
 
     def _decide(
         self,

@@ -141,10 +141,12 @@ class Snapshot:
         return False
 
     @cached_property
+    def sync_tools(self) -> SyncTools:
+        return self.read_sync_tools()
+
+    @cached_property
     def syncers(self) -> OutputSyncers:
-        return OutputSyncers(
-            self.read_sync_tools(), self.output.root, self.desired_state.pipeline.output.branch
-        )
+        return OutputSyncers(self.sync_tools, self.output.root, self.desired_state.pipeline.output.branch)
 
     @cached_property
     def owned_routes(self) -> Mapping[ObjectKey, Sequence[WorkloadKey]]:

@@ -126,7 +126,7 @@ class UrgentPass:
             if isinstance(decision, WorkloadReport):
                 if commands:
                     return None
-            elif commands or _withdraws_candidate(decision.previous_state, decision.state):
+            elif commands or withdraws_candidate(decision.previous_state, decision.state):
                 decision = self._with_exact_config_warning(output, decision)
                 decisions.add(
                     snapshot, publisher, replace(location, kind=decision.render_context.kind), decision
@@ -136,29 +136,16 @@ class UrgentPass:
     def _read_snapshot(self, refs: Mapping[str, str]) -> Snapshot | None:
         """Read the output alone. Return None if its branch is missing or was rewound."""
         reconciler, head = self.reconciler, refs.get(self._branch)
-        repository = reconciler.output
-        pipeline = reconciler.pipeline
         last_head = reconciler.pass_cache.output_commit
         if head is None:
             return None
-        repository.fetch({self._branch: head})
-        if last_head and not is_descendant(repository, last_head, head):
+        reconciler.output.fetch({self._branch: head})
+        if last_head and not is_descendant(reconciler.output, last_head, head):
             return None
-        output = read_output(repository, head, pipeline.output.root)
-        source = replace(unreachable_source("an abort does not read it", reconciler.kinds), warnings=())
-        observer = reconciler.cluster_observer
-        return Snapshot(
-            source,
-            output,
-            OwnCommits(repository, output.root, reconciler.committer, head),
-            gate_refs_by_workload(refs, without_groups=pipeline.gate_group),
-            _PublishedKinds(output, reconciler.kinds),
-            {},
-            unchanged_passthrough(output),
-            DesiredState(source, with_recorded_mode(pipeline, output)),
-            read_live_seq=observer.highest_change_number if observer and not last_head else None,
-            read_sync_tools=lambda: find_sync_tools(observer) if observer else SyncTools({}),
-        )
+        snapshot, observer = read_output_snapshot(reconciler, head, refs), reconciler.cluster_observer
+        if observer is None or last_head:
+            return snapshot
+        return replace(snapshot, read_live_seq=observer.highest_change_number)
 
     def _select_rollouts(self, snapshot: Snapshot, now: datetime) -> list[WorkloadKey]:
         """Return the workloads that are rolling back, and this turn's share of those that may have to."""
@@ -243,7 +230,30 @@ class UrgentPass:
         return autoscalers | services | refresh_copies(snapshot.output, services)
 
 
-def _withdraws_candidate(before: State | None, after: State) -> bool:
+def read_output_snapshot(reconciler: Reconciler, head: str, refs: Mapping[str, str]) -> Snapshot:
+    """Read a commit of the output that the clone has, without the source."""
+    repository, pipeline, observer = reconciler.output, reconciler.pipeline, reconciler.cluster_observer
+    output = read_output(repository, head, pipeline.output.root)
+    source = replace(unreachable_source("an abort does not read it", reconciler.kinds), warnings=())
+    return Snapshot(
+        source,
+        output,
+        OwnCommits(repository, output.root, reconciler.committer, head),
+        gate_refs_by_workload(refs, without_groups=pipeline.gate_group),
+        _PublishedKinds(output, reconciler.kinds),
+        {},
+        unchanged_passthrough(output),
+        DesiredState(source, with_recorded_mode(pipeline, output)),
+        read_sync_tools=lambda: find_sync_tools(observer) if observer else SyncTools({}),
+    )
+
+
+def has_rollout(output: Output, namespace: str, name: str) -> bool:
+    raw = dict(output.files(namespace, name, (NAME,))).get(NAME, b"")
+    return bool(_HAS_CANDIDATE.search(raw) or _HAS_OFFER.search(raw))
+
+
+def withdraws_candidate(before: State | None, after: State) -> bool:
     """Return whether a plan begins or continues an abort, or lowers a failing candidate's traffic."""
     if before is None or before.candidate is None or before.stable != after.stable:
         return False

@@ -32,8 +32,10 @@ from gitops_rollout.reconcile.planning import add_observations, plan_new_workloa
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
+from gitops_rollout.reconcile.rules.outage import Outage, Watch, watch
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.reconcile.stop_advice import warn_of_paused_syncs
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
@@ -55,28 +57,18 @@ class WorkloadPlanner:
     server_dry_run: ServerDryRun | None
     unread_crds: Collection[str]
     prober: Prober | None = None
+    outage: Outage | None = None
 
     def plan(
         self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_reason: Hold | str = ""
     ) -> WorkloadReport | RenderedPlan:
         """Return the workload's files, or a report that explains why it cannot be planned."""
         key = location.key
-        published = snapshot.read_published_state(location, self.pipeline.name)
-        if isinstance(published, Problem):
-            if key in self.commands:
-                raise Refused(f"{workload_ref(key)} is blocked, and the command had no effect: {published}")
-            return WorkloadReport(key, blocked=(published,))
-        desired, command = self._desired(snapshot, location, published), self.commands.get(key)
-        if desired.is_released and self.cluster_observer is not None and not self.pipeline.apply:
-            desired = check_tracking(desired, location.kind, key, self.cluster_observer)
-        commit = snapshot.source.commit
-        inputs = PlanInput(key, location.kind, desired, now, commit, self.pipeline.name, command)
-        inputs = replace(
-            inputs,
-            uses_pull_requests=self.pipeline.forge is not None,
-            applies_to_cluster=self.pipeline.apply,
-            _stops_other_model=lambda: snapshot._parks_workload,
-        )
+        published = self._read(snapshot, location)
+        if isinstance(published, WorkloadReport):
+            return published
+        inputs = self._gather_inputs(snapshot, location, published, now)
+        desired = inputs.desired
         if (search := snapshot.change_search) is not None:
             inputs = replace(
                 inputs,
@@ -90,7 +82,10 @@ class WorkloadPlanner:
         if isinstance(published, PublishedState):
             if desired.spec is not None and desired.spec.claims:
                 published = replace(published, history=replace(published.history, claims=desired.spec.claims))
+            if self.outage is not None:
+                inputs, published = self.outage.resume(inputs, published)
             rendered = decide(inputs, published, self._surroundings(snapshot, location, published))
+            rendered = self._with_paused_syncs(snapshot, location, rendered)
             checklist = (*rendered.plan.checklist, *describe_move(snapshot.desired_state, key, rendered.plan))
             notes, state = rendered.plan.notes, rendered.state
             stable, offered = map(rendered.plan.history.get, (state.stable, state.offered))
@@ -100,6 +95,66 @@ class WorkloadPlanner:
                 notes += tuple(warn_of_mixed_pairs(snapshot.source, key, policy, changed=changed))
             return replace(rendered, plan=replace(rendered.plan, checklist=checklist, notes=notes))
         return self._plan_unpublished(snapshot, location, inputs, published)
+
+    def watch(
+        self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, outage: Outage
+    ) -> WorkloadReport | Watch:
+        """Judge a workload without publishing anything."""
+        known = self._read(snapshot, location)
+        if not isinstance(known, PublishedState):
+            return known if isinstance(known, WorkloadReport) else WorkloadReport(location.key)
+        inputs = self._gather_inputs(snapshot, location, known, now)
+        return watch(inputs, known, partial(self._surroundings, snapshot, location), outage)
+
+    def _read(
+        self, snapshot: Snapshot, location: WorkloadLocation
+    ) -> PublishedState | Unpublished | WorkloadReport:
+        key = location.key
+        published = snapshot.read_published_state(location, self.pipeline.name)
+        if not isinstance(published, Problem):
+            return published
+        if key in self.commands:
+            raise Refused(f"{workload_ref(key)} is blocked, and the command had no effect: {published}")
+        return WorkloadReport(key, blocked=(published,))
+
+    def _gather_inputs(
+        self,
+        snapshot: Snapshot,
+        location: WorkloadLocation,
+        published: PublishedState | Unpublished,
+        now: datetime,
+    ) -> PlanInput:
+        key = location.key
+        desired = self._desired(snapshot, location, published)
+        if desired.is_released and self.cluster_observer is not None and not self.pipeline.apply:
+            desired = check_tracking(desired, location.kind, key, self.cluster_observer)
+        return PlanInput(
+            key,
+            location.kind,
+            desired,
+            now,
+            snapshot.source.commit,
+            self.pipeline.name,
+            self.commands.get(key),
+            uses_pull_requests=self.pipeline.forge is not None,
+            applies_to_cluster=self.pipeline.apply,
+            _stops_other_model=lambda: snapshot._parks_workload,
+        )
+
+    def _with_paused_syncs(
+        self, snapshot: Snapshot, location: WorkloadLocation, rendered: RenderedPlan
+    ) -> RenderedPlan:
+        plan = rendered.plan
+        notes = (
+            ()
+            if self.pipeline.apply or not plan.marks
+            else warn_of_paused_syncs(snapshot, location, plan.marks)
+        )
+        if not (paused := tuple(notes)):
+            return rendered
+        return replace(
+            rendered, plan=replace(plan, notes=(*plan.notes, *paused), watches_cluster=True, timers=None)
+        )
 
     def _plan_unpublished(
         self, snapshot: Snapshot, location: WorkloadLocation, inputs: PlanInput, published: Unpublished

@@ -76,6 +76,7 @@ class Evidence:
 def diagnose(evidence: Evidence) -> Diagnosis:
     """Return the worst health that the evidence supports, with its cause."""
     findings = (
+        *_due_rollback(evidence),
         *_route_fault(evidence),
         *_diversion(evidence),
         *_lack_of_room(evidence),
@@ -90,6 +91,11 @@ def diagnose(evidence: Evidence) -> Diagnosis:
     if evidence.downtime is Downtime.ACCEPTED:
         return worst._replace(cause=f"nothing serves; {worst.cause}")
     return worst
+
+
+def _due_rollback(evidence: Evidence) -> Iterator[Diagnosis]:
+    if due := evidence.report.due:
+        yield Diagnosis(Health.FAILED, f"rollback due, but Git is unavailable: {due.cause}")
 
 
 def _route_fault(evidence: Evidence) -> Iterator[Diagnosis]:
@@ -137,7 +143,7 @@ def _pod_faults(evidence: Evidence) -> Iterator[Diagnosis]:
 
 def _rollout_faults(evidence: Evidence) -> Iterator[Diagnosis]:
     report, state = evidence.report, evidence.report.state
-    if report.blocked:
+    if report.blocked and report.due is None:
         yield Diagnosis(Health.FAILED, f"blocked: {report.blocked[0].code}")
     reasons = {check.name: check.verdict.reason for check in report.external_checks if check.verdict}
     # Without a ready pod there is nothing to measure, and the pods are the cause to report.

@@ -22,6 +22,7 @@ from gitops_rollout.report.workload_status import Tense, Waiting
 from gitops_rollout.rollout.state.external_checks import ExternalCheck
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import published_share
 
@@ -82,6 +83,7 @@ def report_json(report: Report, formatter: StatusFormatter) -> Object:
         "warnings": problems_json(report.warnings),
         "applied": _applied_json(report.apply_result),
         **({"failures": failures} if failures else {}),
+        **({"lastKnownAt": format_timestamp(known_at)} if (known_at := report.watched_commit_at) else {}),
     }
 
 
@@ -121,6 +123,7 @@ def workload_json(report: WorkloadReport, formatter: StatusFormatter) -> Object:
             }
             for name, finding in report.checks.items()
         ],
+        **({"dueRollback": report.due.to_json()} if report.due else {}),
         "notes": problems_json(report.notes),
         "errors": problems_json((*report.problems, *report.blocked)),
     }

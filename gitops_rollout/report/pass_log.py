@@ -64,6 +64,10 @@ class PassLogger:
                 self._log(logging.INFO, f"resolved: {message}", workload)
         self.logged_problems = lines
 
+    def log_due_rollbacks(self, report: Report) -> None:
+        """Log the result of a watch, which stands in for a pass that failed."""
+        self.logged_problems |= self._log_new_problems(report)
+
     def _log_new_problems(self, report: Report) -> frozenset[tuple[int, str, str]]:
         """Log the ongoing problems that were not logged yet, and return all ongoing ones."""
         lines = dict.fromkeys(_problem_lines(report))

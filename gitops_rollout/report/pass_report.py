@@ -17,6 +17,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.observe.sync_status import SyncStatus
 from gitops_rollout.gates.text.external_checks_section import describe_external_check
+from gitops_rollout.report.due_rollback import DueRollback
 from gitops_rollout.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.report.outline import Outline
 from gitops_rollout.report.summaries import plain_summary
@@ -67,6 +68,7 @@ class WorkloadReport(Progress):
     """The steps and revisions of its rollout, for `workload_view`."""
     change_wording: str = ""
     """The displayed wording of `change_summary`; empty if only the stored one is known."""
+    due: DueRollback | None = None
 
     @property
     def shown_change(self) -> str:
@@ -200,6 +202,8 @@ class Report:
     """Failures of the systems that the pass depends on. Use `failures_of` for the complete list."""
     token_expiries: Mapping[str, datetime] = field(default_factory=dict)
     """When the tokens of the `forge`, the `output` and the `source` expire, as far as that is known."""
+    watched_commit_at: datetime | None = None
+    """Set if the output branch is unavailable: the date of `output_commit`, which is the last known one."""
 
     @property
     def refused(self) -> bool:

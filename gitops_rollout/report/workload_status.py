@@ -5,7 +5,7 @@ adds the Ready, Progressing and Stalled conditions that Kubernetes tools expect.
 approval is Ready=True, because nothing is wrong.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import assert_never
 
@@ -46,6 +46,7 @@ _HOLD_OWNERS = {
     HoldKind.POLICY_NOT_ATTACHED: "the owner of that policy",
     HoldKind.DRY_RUN_PENDING: SERVICE,
     HoldKind.ROOM: "the cluster's operator",
+    HoldKind.OUTPUT_UNAVAILABLE: "the owner of the output branch",
 }
 """The person or system that can end each kind of hold."""
 _HOLDS_WITH_SEPARATE_REMEDY = (
@@ -142,6 +143,8 @@ def status_of(report: WorkloadReport, tense: Tense = Tense.DID, options: str = "
 
 def _reason_and_message(report: WorkloadReport, tense: Tense) -> tuple[Reason, str]:
     state = report.state
+    if report.due is not None:
+        return Reason.BLOCKED, "its rollback is recorded when the output branch can be written again"
     if report.blocked:
         return Reason.BLOCKED, DISPLAYS[Reason.BLOCKED].message
     if tense is Tense.IS and (report.change_summary or report.removed):
@@ -286,6 +289,10 @@ def _display_name(report: WorkloadReport, revision: str | None) -> str:
 
 
 def _choose_display(report: WorkloadReport, reason: Reason) -> Display:
+    if report.due is not None:
+        return replace(
+            DISPLAYS[reason], wait=Wait("Git", "the owner of the output branch", report.due.advice)
+        )
     blames_spec = reason in (Reason.REFUSED, Reason.WITHDRAWING, Reason.DELETION_HELD)
     return _OPT_OUT_HELD if blames_spec and report._is_opt_out_held else DISPLAYS[reason]
 
@@ -411,7 +418,7 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
             "retry": f"gitops-rollout gate retry {target}",
             "resume": f"gitops-rollout resume {target}",
         }
-        wait = Wait(*(text.format(**values) for text in wait))
+        wait = wait if report.due else Wait(*(text.format(**values) for text in wait))
     elif wait == "room" and (room := find_room_wait(report)):
         wait = _waiting_for_room(room, target)
     elif wait == "hold" or (report.hold and (report.gate is None or report.hold.kind is HoldKind.SYNC)):

@@ -58,6 +58,7 @@ from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
 from gitops_rollout.rollout.phases.waking import update_waking
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state.builder import PlanBuilder
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.rollout.state.external_checks import due_probes
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
 from gitops_rollout.rollout.state.gate import Gate
@@ -153,6 +154,10 @@ class Progress:
     room: RoomUse = NO_ROOM_USE
     counterparts: tuple[tuple[str, WorkloadKey], ...] = ()
     """The same workload in other pipelines, as far as a pending revision has made it necessary to look."""
+    stop: EmergencyStop | None = None
+    """The emergency stop that this plan records."""
+    marks: tuple[EmergencyStop, ...] = ()
+    """The recent emergency stops that the cluster shows, recorded or not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -446,7 +451,8 @@ def _is_only_waiting(planned: Plan) -> bool:
 def needs_commit(plan: Plan, published: PublishedState) -> bool:
     """Return whether the plan differs from the output branch and so needs a commit."""
     before = (published.file.state, published.file.approved, published.history)
-    return not published.is_untouched or before != (plan.state, plan.approved, plan.history)
+    is_due = published.needs_commit or not published.is_untouched
+    return is_due or before != (plan.state, plan.approved, plan.history)
 
 
 def stamp_plan(plan: Plan, seq: int, source_commit: str, now: datetime) -> Plan:

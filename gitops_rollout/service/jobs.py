@@ -26,12 +26,14 @@ from gitops_rollout.api.settings.settings import NotifySettings, Pipeline, Setti
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.private_folder import private_folder
 from gitops_rollout.cluster.status.live_status import LiveStatus
-from gitops_rollout.errors import CloneDamaged, RolloutError
+from gitops_rollout.errors import CloneDamaged, PushRejected, RolloutError
 from gitops_rollout.net.tracing import span
 from gitops_rollout.pipeline.borrowed_cache import borrow_cache
-from gitops_rollout.pipeline.connections import cache_folder
+from gitops_rollout.pipeline.connections import cache_folder, pipeline_cache_folder
+from gitops_rollout.pipeline.outage_log import FILE_NAME, OUTPUT_ERRORS, OutageLog
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile.urgent import withdraws_candidate
 from gitops_rollout.report.pass_log import PassLoggers
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.report.workload_status import Tense
@@ -48,6 +50,8 @@ if TYPE_CHECKING:
     from gitops_rollout.service.notifications.notifier import DeliveryRecord
 
 log = logging.getLogger("gitops_rollout")
+_ANSWER_SECONDS = 10
+"""How long an urgent pass waits for the output's server before it watches the rollouts without it."""
 
 
 def shard_key(pipeline: Pipeline) -> str:
@@ -92,6 +96,10 @@ class ServiceJobs:
     """By pipeline name."""
     outage_monitors: dict[str, OutageMonitor] = field(default_factory=dict)
     """By pipeline name."""
+    outage_logs: dict[str, OutageLog] = field(default_factory=dict)
+    """By pipeline name."""
+    overdue_heads: dict[str, str] = field(default_factory=dict)
+    """Pipeline of another replica → the output commit on which the last preview found a rollback due."""
 
     def owned_pipelines(self) -> frozenset[str]:
         """Return the names of the pipelines that this replica owns."""
@@ -111,26 +119,28 @@ class ServiceJobs:
         self.liveness.record_start(name, started_at)
         self.consecutive_failures[name] += 1
         can_work = False
+        runner = None
         try:
             with (
                 span("pass" if owned else "look", pipeline=name),
                 open_pipeline(self.active_settings.settings, pipeline) as runner,
             ):
+                runner.outage_log = self._outage_log(pipeline)
                 if owned:
-                    self._equip(runner, name)
-                    report = runner.run_pass(datetime.now(UTC))
-                    logger.log_pass(report)
-                    self.watches.update_after_pass(self.active_settings.settings, pipeline, report)
-                    self._record_pass(runner, report, time.monotonic() - started_at)
+                    report = self._run_pass(runner, started_at)
                 else:
-                    report = self._preview_pass(runner)
+                    report = self._preview_or_watch(runner)
                     logger.log_recovery("the pipeline is reachable again")
                 can_work = _has_reached_all(runner, report)
                 self._check_for_outages(runner)
             del self.consecutive_failures[name]
         except RolloutError as error:
             logger.log_error(error)
-            self.board.record_error(name, Problem(code=error.reason, message=str(error)))
+            watched = runner.watch_report if runner is not None else None
+            problem = (
+                watched.failures[0].problem if watched else Problem(code=error.reason, message=str(error))
+            )
+            self.board.record_error(name, problem)
             self._count_failure(owned, name, error.reason, time.monotonic() - started_at)
         except Exception:  # a bug must be logged, but must not stop the service
             log.exception("%s: unexpected error; please report it", name)
@@ -143,6 +153,72 @@ class ServiceJobs:
             self.liveness.record_end(name)
             if name not in self.active_settings.pipelines:
                 self.forget(name)
+
+    def _outage_log(self, pipeline: Pipeline) -> OutageLog:
+        path = pipeline_cache_folder(self.active_settings.settings, pipeline) / FILE_NAME
+        if pipeline.name not in self.outage_logs or self.outage_logs[pipeline.name].path != path:
+            self.outage_logs[pipeline.name] = OutageLog(path)
+        return self.outage_logs[pipeline.name]
+
+    def may_have_candidate(self, name: str) -> bool:
+        """Return whether a failing pipeline has a candidate, or its output has never been seen."""
+        outage = self.outage_logs[name].read() if name in self.outage_logs else None
+        if outage is not None and (outage.watched or not outage.knows_output):
+            return True
+        return any(row.pipeline == name and row.replicas is not None for row in self.board.sorted_rows())
+
+    def _run_pass(self, runner: PipelineRunner, started_at: float) -> Report:
+        pipeline = runner.pipeline
+        self._equip(runner, pipeline.name)
+        try:
+            report = runner.run_pass(datetime.now(UTC))
+        except OUTPUT_ERRORS as error:
+            self._record_watch(runner, runner.watch_report, error, is_owner=True)
+            raise
+        self.loggers.for_pipeline(pipeline.name).log_pass(report)
+        self.watches.update_after_pass(self.active_settings.settings, pipeline, report)
+        self._record_pass(runner, report, time.monotonic() - started_at)
+        return report
+
+    def _preview_or_watch(self, runner: PipelineRunner) -> Report:
+        """Any replica may send the notifications, so a standby watches too. It changes nothing."""
+        name = runner.pipeline.name
+        try:
+            report = self._preview_pass(runner)
+        except OUTPUT_ERRORS as error:
+            self._watch_as_standby(runner, error)
+            raise
+        due = (each for each in report.workloads if each.state and each.change_summary)
+        overdue_head = self.overdue_heads.pop(name, None)
+        if any(each.state and withdraws_candidate(each.previous_state, each.state) for each in due):
+            self.overdue_heads[name] = runner.known_head
+        if overdue_head is not None and overdue_head == self.overdue_heads.get(name):
+            self._watch_as_standby(
+                runner, PushRejected("the replica in charge has not pushed a due rollback")
+            )
+        elif runner.outages.read() is not None:
+            runner.outages.clear()
+        return report
+
+    def _watch_as_standby(self, runner: PipelineRunner, error: RolloutError) -> None:
+        runner.watch_report = runner.keep_watching(error, datetime.now(UTC), may_apply=False)
+        self._record_watch(runner, runner.watch_report, error, is_owner=False)
+
+    def _record_watch(
+        self, runner: PipelineRunner, report: Report | None, error: RolloutError, *, is_owner: bool
+    ) -> None:
+        """Show the workloads of a pipeline whose output is unavailable."""
+        if report is None:
+            return
+        name = report.pipeline
+        everything = None if self._is_on_board(name) else runner.watched_status(error, datetime.now(UTC))
+        for each in filter(None, (everything, report)):
+            self._update_board(runner, each)
+            if is_owner:
+                self.metrics.record_watch(each)
+        self.board.record_error(name, report.failures[0].problem)
+        self.loggers.for_pipeline(name).log_due_rollbacks(report)
+        self._check_for_outages(runner)
 
     def _take_wake_up(self, name: str) -> bool:
         # A predecessor could not continue from this release's commit.
@@ -169,8 +245,16 @@ class ServiceJobs:
                 borrow_cache(settings, pipeline) as borrowed,
                 open_pipeline(borrowed, pipeline) as runner,
             ):
-                runner.clock = partial(datetime.now, UTC)
-                self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
+                runner.clock, runner.outage_log = partial(datetime.now, UTC), self._outage_log(pipeline)
+                try:
+                    runner.check_output(_ANSWER_SECONDS)
+                    self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
+                except OUTPUT_ERRORS as error:
+                    # The long pass may be waiting for the same server.
+                    runner.prober = self.probers.get(name)
+                    report = runner.keep_watching(error, datetime.now(UTC))
+                    self._record_watch(runner, report, error, is_owner=True)
+                    raise
                 # Otherwise the long pass is answering comments itself.
                 if (lock := self.commands_locks[name]).acquire(blocking=False):
                     try:
@@ -198,6 +282,8 @@ class ServiceJobs:
         self.probers.pop(name, Prober()).cancel()
         self.parking_monitors.pop(name, None)
         self.outage_monitors.pop(name, None)
+        self.outage_logs.pop(name, None)
+        self.overdue_heads.pop(name, None)
         self.board.forget(name)
         self.metrics.forget(name)
         self.liveness.finished_once.discard(name)

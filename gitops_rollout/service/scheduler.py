@@ -2,8 +2,8 @@
 
 There is one periodic job per pipeline, one per notification receiver, and one that renews this replica's
 Lease. Each runs in its own thread and never overlaps with itself, so a hanging pipeline delays no other. A
-pipeline that keeps failing is retried with exponential backoff. Webhooks and cluster watches bring a pass
-forward through the `Trigger`.
+pipeline that keeps failing is retried with exponential backoff, unless it may have a candidate. Webhooks and
+cluster watches bring a pass forward through the `Trigger`.
 """
 
 import logging
@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from importlib import import_module
 
 from apscheduler.events import EVENT_JOB_EXECUTED
 from apscheduler.executors.pool import BasePoolExecutor
@@ -39,10 +40,17 @@ Job = tuple[Callable[[str], None], str]
 
 
 MAX_BACKOFF_SECONDS = 300.0
-"""The longest backoff in seconds, unless the interval is longer.
+"""The longest backoff in seconds, unless the interval is longer."""
 
-It is short because a rollback may be waiting.
-"""
+
+def _import_clients(settings: Settings) -> None:
+    """Import the libraries that jobs import on first use.
+
+    Two threads that enter one package by different modules can each get a half-imported one.
+    """
+    import_module("requests")
+    if any(pipeline.cluster for pipeline in settings.pipelines):
+        import_module("kubernetes")
 
 
 def backoff_seconds(interval: float, failures: int) -> float:
@@ -93,6 +101,7 @@ class JobScheduler:
         After a reload, `before` holds the previous settings, and new or changed pipelines get a pass at once.
         """
         settings = self.jobs.active_settings.settings
+        _import_clients(settings)
         timing = settings.interval, settings.jitter
         wanted, existing = self._wanted_jobs(settings), {job.id for job in self.scheduler.get_jobs()}
         for name in existing - wanted.keys() - {_LEASE_JOB}:
@@ -146,7 +155,7 @@ class JobScheduler:
         """
         # The first failure is retried at the normal interval.
         failures = self.jobs.consecutive_failures[name] - 1
-        if failures > 0:
+        if failures > 0 and not self.jobs.may_have_candidate(name):
             self._reschedule(name, backoff_seconds(self.jobs.active_settings.settings.interval, failures))
         self.trigger.pass_finished(name)
 

@@ -28,6 +28,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.actors.actions import Actor, Actors
 from gitops_rollout.simulate.actors.disruptions import Disruptions
+from gitops_rollout.simulate.actors.git_outage import GitOutage
 from gitops_rollout.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
@@ -229,6 +230,18 @@ class Simulation:
                 snapshot = self._finish_step(name, description)
                 liveness.record(snapshot)
                 yield snapshot
+            if self.disruptions.git_outage:
+                yield from self._run_without_git()
+                liveness.restart_clock()
+
+    def _run_without_git(self) -> Iterator[WorldSnapshot]:
+        """Run the outage that has just begun, if any, to its end. Other events wait for that."""
+        outage, self.disruptions.git_outage = self.disruptions.git_outage, None
+        for name, act in GitOutage(self.actors, *outage).take_turns() if outage else ():
+            if name == "watch" and (description := self.pod_faults.act()):
+                yield self._finish_step("pods", description)
+            if description := act():
+                yield self._finish_step(name, description)
 
     def _pop_events(self) -> list[Actor]:
         return [(event.actor, event.act) for event in iter(self.disruptions.pop_due, None)]
@@ -238,6 +251,7 @@ class Simulation:
         for _ in range(self.chaos_steps):
             for name, act in [*self._pop_events(), self.actors.pick_random()]:
                 yield self._finish_step(name, act())
+                yield from self._run_without_git()
             if description := self.pod_faults.act():
                 yield self._finish_step("pods", description)
 

@@ -73,6 +73,7 @@ class Faults:
     queued_pods: float = _fault(0.3, "other teams queue pods for the same GPUs")
     node_autoscaler: float = _fault(0.2, "a node autoscaler adds GPUs for pending pods")
     unmatched_selector: float = _fault(0.15, "no node matches the new spec until it is corrected")
+    git_outage: float = _fault(0.5, "Git is down, and a user may run abort meanwhile")
 
     @property
     def pod_fault_rates(self) -> Mapping[str, float]:

@@ -18,6 +18,7 @@ from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import FolderAtCommit
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.rollout.state.model import RolloutApproval, State
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
@@ -172,6 +173,8 @@ class Ledger:
     """Whether a service without a cache has found the cluster ahead of the branch since the last merge."""
     superseded: bool = False
     """Whether a newer revision, and no abort, revert or failure, is why the candidate is being removed."""
+    emergency_stop: EmergencyStop | None = None
+    """The last one that rejected a candidate, with the traffic that it left."""
     downtime: bool = False
     """Whether one revision was stopped for the other under `capacity.downtime`, which does not serve yet."""
     candidate_fails: bool = False

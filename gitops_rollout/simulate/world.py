@@ -180,7 +180,7 @@ class World:
 
     def _read_others(self, commit: str) -> Mapping[KindAndName, Manifest]:
         published = self.read_commit(commit)
-        others = dict(self._users_services(published.state))
+        others = dict(self.users_services(published.state))
         if self.has_scalers and published.state is not None:
             for autoscaler in render_users_autoscalers(
                 self.kind_of(published), self.source.key, published.state
@@ -353,13 +353,13 @@ class World:
             published = read_published_commit(
                 self.location.version(commit), self.manifest_cache, files, self.location.folder
             )
-            traffic = {**published.traffic, **self._users_services(published.state)}
+            traffic = {**published.traffic, **self.users_services(published.state)}
             self._commit_cache[commit] = replace(
                 published, traffic=traffic, operator_pools=self._operator_pools
             )
         return self._commit_cache[commit]
 
-    def _users_services(self, state: State | None) -> Mapping[KindAndName, Manifest]:
+    def users_services(self, state: State | None) -> Mapping[KindAndName, Manifest]:
         key = self.source.key
         if state is None or state.routed is None:
             return {}

@@ -1,6 +1,8 @@
-"""A full disk that tests can switch on for one folder."""
+"""A full disk for one folder, simulated or real."""
 
 import shutil
+import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -22,3 +24,17 @@ def fill_disk(patch: pytest.MonkeyPatch, folder: Path, programs: Path) -> None:
     (programs / "git").write_text(script)
     (programs / "git").chmod(0o700)
     patch.setenv("PATH", str(programs), prepend=":")
+
+
+@contextmanager
+def small_disk(folder: Path):
+    """Mount a file system of 4 MB on an empty folder."""
+    mounted = subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=4m,mode=700", "none", folder], capture_output=True, check=False
+    )
+    if mounted.returncode:
+        pytest.skip(f"no file system can be mounted on this machine: {mounted.stderr.decode().strip()}")
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", folder], check=True)

@@ -20,6 +20,7 @@ import trustme
 
 from tests.drawn import LONG
 from tests.programs import folder_of, program
+from tests.servers.api_server import Process
 from tests.servers.ports import NODE_ADDRESS, reserve_port
 
 PASSWORD = "a-password-of-tests"
@@ -75,6 +76,18 @@ class GiteaServer:
     trusted: ssl.SSLContext
     authority: Path
     """The CA certificate, in PEM."""
+    process: Process | None = None
+
+    @contextmanager
+    def stopped(self) -> Iterator[None]:
+        """Kill the server for the duration of the block."""
+        assert self.process is not None
+        self.process.end()
+        try:
+            yield
+        finally:
+            self.process.start()
+            _wait_until_ready(self, self.process)
 
     @property
     def url(self) -> str:
@@ -134,7 +147,8 @@ def serve(folder: Path, queue: str = "channel") -> Iterator[GiteaServer]:
         values = {"user": getpass.getuser(), "folder": folder, "port": port, "token": _INTERNAL_TOKEN}
         (folder / "app.ini").write_text(_SETTINGS.format(**values, queue=queue), encoding="utf-8")
         run = [binary, "--config", str(folder / "app.ini")]
-        server = GiteaServer(port, trusted, folder / "ca.pem")
+        process = Process([*run, "web"], folder / "gitea.log")
+        server = GiteaServer(port, trusted, folder / "ca.pem", process)
         _write_hooks(folder / "hooks", run, server)
         admin_flags = ["--username=root", f"--password={PASSWORD}", "--email=root@example.test", "--admin"]
         for command in (
@@ -143,14 +157,12 @@ def serve(folder: Path, queue: str = "channel") -> Iterator[GiteaServer]:
         ):
             done = subprocess.run([*run, *command], capture_output=True, text=True, check=False)
             assert done.returncode == 0, done.stdout + done.stderr
-        with (folder / "gitea.log").open("wb") as log:
-            process = subprocess.Popen([*run, "web"], stdout=log, stderr=subprocess.STDOUT)
+        process.start()
         try:
             _wait_until_ready(server, process)
             yield server
         finally:
-            process.kill()  # tests need no clean shutdown
-            process.wait()
+            process.end()
 
 
 def _write_hooks(folder: Path, gitea: list[str], server: GiteaServer) -> None:
@@ -180,9 +192,9 @@ def _issue_certificate(folder: Path) -> ssl.SSLContext:
     return trusted
 
 
-def _wait_until_ready(server: GiteaServer, process: "subprocess.Popen[bytes]") -> None:
+def _wait_until_ready(server: GiteaServer, process: Process) -> None:
     end = time.monotonic() + _SECONDS
-    while time.monotonic() < end and process.poll() is None:
+    while time.monotonic() < end and not process.has_ended:
         with suppress(OSError):
             server.ask("root", "GET", "/version")
             return

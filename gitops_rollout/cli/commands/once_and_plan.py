@@ -19,6 +19,8 @@ from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import for_each_pipeline
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.pipeline.single_pass import run_single_pass
 from gitops_rollout.report import json_output
@@ -38,7 +40,15 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
 
     def run(runner: PipelineRunner) -> Report:
         runner.clock = partial(datetime.now, UTC)
-        return run_user_pass(runner, {}) if where.uses_user_token else runner.run_pass(datetime.now(UTC))
+        try:
+            return run_user_pass(runner, {}) if where.uses_user_token else runner.run_pass(datetime.now(UTC))
+        except OUTPUT_ERRORS as error:
+            for workload in runner.watch_report.workloads if runner.watch_report else ():
+                if (due := workload.due) is not None:
+                    error.add_note(f"{workload_ref(workload.key)}: {due.problem}")
+                    for step in due.steps:
+                        error.add_note(step.command)
+            raise
 
     with console.spinner("Running a pass"):
         report = run_single_pass(where.settings, where.pipeline, run)

@@ -90,6 +90,8 @@ def abort(  # noqa: PLR0917  # one argument for each option
     If you may not push to the output branch, the command is sent to the service as a comment on the gate's
     pull request.
 
+    If Git is unavailable, it moves the traffic in the cluster, or prints the kubectl commands for that.
+
     Exit codes: 0 aborted, 1 not aborted or not confirmed, 2 bad usage, 3 aborted, but an object is refused.
 
     Examples:

@@ -28,6 +28,8 @@ from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.selection import with_all_pipelines
 from gitops_rollout.cli.workload_lookup import find_workload
 from gitops_rollout.errors import RolloutError, Transient
+from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
+from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report import json_output
 from gitops_rollout.report.pass_report import Report, WorkloadReport
 from gitops_rollout.report.printed_commands import complete_commands, complete_text
@@ -38,6 +40,8 @@ _POLL_SECONDS = 2.0
 """Seconds between two polls. While nothing changes, a poll costs one request to each repository."""
 _RECHECK_SECONDS = 10.0
 """Pods and failures change without a commit, so `status --watch` reads everything at this interval."""
+_OUTAGE_SECONDS = 10
+"""How long to wait for a server that the last pass has found unavailable."""
 OptionalWorkload = Annotated[
     str | None,
     typer.Argument(help="Show this workload in detail: chat, ms/chat or a generated object's name"),
@@ -93,7 +97,8 @@ def status(
     if errors and len(request.targets) + len(request.unread) == 1:
         raise next(iter(errors.values()))
     _print_status(request, statuses, errors)
-    raise typer.Exit(ExitCode.FAILED if errors else ExitCode.FINE)
+    is_outdated = any(pipeline.report.watched_commit_at for pipeline in statuses)
+    raise typer.Exit(ExitCode.FAILED if errors or is_outdated else ExitCode.FINE)
 
 
 def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, RolloutError]]:
@@ -117,15 +122,31 @@ def _read_all(request: _Request) -> tuple[list[PipelineStatus], dict[str, Rollou
 def _read_report(selected: SelectedPipeline, key: WorkloadKey | None, namespace: str | None) -> Report:
     now = datetime.now(UTC)
     with open_for_reading(selected) as runner:
-        report = runner.status(now) if key is None else runner.workload_status(now, key)
+        report = _read_pass(runner, key, now)
         if key is not None:
             workloads: tuple[WorkloadReport, ...] = (find_workload(report, SelectedWorkload(selected, key)),)
         else:
             workloads = tuple(
                 workload for workload in report.workloads if namespace in (None, workload.key.namespace)
             )
-        report = runner.diagnose(runner.with_sync_status(replace(report, workloads=workloads), now), now)
+        report = runner.with_sync_status(replace(report, workloads=workloads), now)
+        report = report if report.watched_commit_at else runner.diagnose(report, now)
     return complete_commands(report, selected.cli_options)
+
+
+def _read_pass(runner: PipelineRunner, key: WorkloadKey | None, now: datetime) -> Report:
+    """Preview a pass. If no pass can use the output branch, report from its last known commit."""
+    is_failing = has_outage(runner.settings, runner.pipeline)
+    try:
+        if is_failing:
+            runner.check_output(_OUTAGE_SECONDS)
+        report = runner.status(now) if key is None else runner.workload_status(now, key)
+    except OUTPUT_ERRORS as error:
+        if (watched := runner.watched_status(error, now)) is None:
+            raise
+        return watched
+    refusal = runner.find_push_error(now) if is_failing and report.commits else None
+    return (refusal and runner.watched_status(refusal, now)) or report
 
 
 def _watch(request: _Request) -> NoReturn:

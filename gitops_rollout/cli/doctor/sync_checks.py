@@ -26,6 +26,8 @@ from gitops_rollout.output.object_names import name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.passthrough.post_build import may_substitute
+from gitops_rollout.reconcile.stop_advice import describe_paused, list_forgotten
+from gitops_rollout.report.due_rollback import SYNC_PAUSED
 from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.semantics.flux_variables import list_open_variables
@@ -43,6 +45,7 @@ def check_sync_tools(
     if not pipeline.apply:
         yield "sync", _check_folders(tools, pipeline.output, fleet.folders)
         yield from _check_destinations(tools, pipeline.output, fleet.folders)
+        yield from _check_paused(tools, pipeline, fleet)
     lives = {}
     for manifest in fleet.objects:
         # The service may read workloads, but not every kind that it publishes.
@@ -113,6 +116,17 @@ def _check_destinations(
             "Give it the `destination` or `kubeConfig` of the workloads' cluster"
         )
         yield "sync: destination", Finding(Answer.UNKNOWN, message)
+
+
+def _check_paused(tools: SyncTools, pipeline: Pipeline, fleet: Fleet) -> Iterator[tuple[str, Finding]]:
+    notes = {
+        workload.key: found
+        for workload in fleet.report.workloads
+        if (found := [note for note in workload.notes if note.code == SYNC_PAUSED])
+    }
+    forgotten = [describe_paused(syncer, pipeline) for syncer in list_forgotten(tools, pipeline, set(notes))]
+    for number, problem in enumerate((*(note for found in notes.values() for note in found), *forgotten), 1):
+        yield "sync: paused" + (f" {number}" if number > 1 else ""), Finding(Answer.NO, problem.message)
 
 
 def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[str, Finding]]:

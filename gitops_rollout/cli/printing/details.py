@@ -248,7 +248,9 @@ class Details:
             show_field("Review", self.view.pull_request)
         if waiting is not None:
             show_field("Next", self._describe_next(waiting))
-        for purpose, command in dict(self._commands()).items():
+        for step in self.report.due.steps if self.report.due else ():
+            show_command(step.purpose, step.command)
+        for purpose, command in () if self.report.due else dict(self._commands()).items():
             show_command(purpose, command)
 
     def _describe_next(self, waiting: Waiting) -> str:

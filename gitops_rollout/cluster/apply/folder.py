@@ -36,8 +36,9 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output
-from gitops_rollout.output.manifests import PublishedManifest, read_manifests
+from gitops_rollout.output.manifests import PublishedManifest, read_manifests, read_rollout_document
 from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.source.restriction import Restriction
 
 
@@ -81,11 +82,19 @@ class OutputFolder:
         previous: Object = {}
         if item is not None and has_object(self.output, item.oid):
             previous = mapping(load_single_or_none(self.output.repository.blob(item.oid)))
+        context = ApplyContext(self.claim, item, previous, is_stop_pending=self._is_stop_pending)
         if item is not None and item.name.kind == "Service" and item.name.name in self.returning_services:
-            return ApplyContext(self.claim, item, previous, restoring=True, at_rest=False)
+            return replace(context, restoring=True, at_rest=False)
         at_rest = at(self.rollout, "state", "candidate") is None
-        return ApplyContext(
-            self.claim, item, previous, restores_earlier_revision(self.rollout, fallback), at_rest
+        return replace(context, restoring=restores_earlier_revision(self.rollout, fallback), at_rest=at_rest)
+
+    def _is_stop_pending(self, stop: EmergencyStop) -> bool:
+        folder = self.path.partition("/")[0], stop.workload
+        if folder not in self.output.workload_trees:
+            return False
+        state = at(read_rollout_document(self.output, "/".join(folder)), "state")
+        return stop.is_pending(
+            **{name: at(state, name) for name in ("seq", "attempt", "candidate", "offered")}
         )
 
 

@@ -141,6 +141,11 @@ def cluster_ahead(subject: MessageSubject, live: int, published: int) -> Problem
     return subject.problem("CLUSTER_AHEAD", message)
 
 
+def stop_unrecorded(subject: MessageSubject) -> Problem:
+    message = f"{subject.name} has an emergency stop that the branch lacks. The next pass records it"
+    return subject.problem("CLUSTER_AHEAD", message)
+
+
 def changed_concurrently(subject: MessageSubject) -> Problem:
     """Report that an object changed between being read and being written."""
     message = f"{subject.name} changed during this pass and stays untouched. The next pass tries again"

@@ -7,6 +7,7 @@ nothing. `adopt_object` takes over an object that another tool applied.
 The change number of a workload's manifests keeps an older one from being applied over a newer one.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, with_at
@@ -42,6 +43,7 @@ from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.passthrough.attachments.extension import restore_policy
 from gitops_rollout.revision.workload_objects import is_published_workload
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop, read_mark
 from gitops_rollout.source.helm.origins.post_rendering import _APPLY_POLICY, _CREATE_ONLY
 
 MAX_APPLY_ATTEMPTS = 4
@@ -62,6 +64,8 @@ class ApplyContext:
     """Its workload returns, or has returned, to an earlier revision."""
     at_rest: bool = True
     """No candidate of its workload is published."""
+    is_stop_pending: Callable[[EmergencyStop], bool] | None = None
+    """Returns whether the commit that is applied lacks an emergency stop."""
 
     def has_applied(self, manifest: PublishedManifest) -> bool:
         """Return whether exactly this file was applied before."""
@@ -155,12 +159,22 @@ def dry_run_object(
         refusal = _refuse_unowned(cluster, prepared, ownership, subject)
         if refusal is not None:
             return prepared if _needs_no_adoption(prepared, ownership) else refusal
-    published_change, live_change = change_number_of(manifest.value), change_number_of(live)
-    if published_change is not None and live_change is not None and live_change > published_change:
-        return messages.cluster_ahead(subject, live_change, published_change)
+    if problem := _refuse_outdated(manifest, live, subject, context):
+        return problem
     return _dry_run(
         cluster, _adapt_to_rollback(prepared, live, subject) if context.restoring else prepared, subject
     )
+
+
+def _refuse_outdated(
+    manifest: PublishedManifest, live: Object, subject: messages.MessageSubject, context: ApplyContext
+) -> Problem | None:
+    if (stop := read_mark(live)) and context.is_stop_pending and context.is_stop_pending(stop):
+        return messages.stop_unrecorded(subject)
+    published_change, live_change = change_number_of(manifest.value), change_number_of(live)
+    if published_change is not None and live_change is not None and live_change > published_change:
+        return messages.cluster_ahead(subject, live_change, published_change)
+    return None
 
 
 def _is_create_only(manifest: PublishedManifest) -> bool:

@@ -189,7 +189,7 @@ class KubernetesApplier:
         name = name_of(live, "")
         for _ in range(_MAX_PATCH_ATTEMPTS):
             metadata = {"resourceVersion": at(live, "metadata", "resourceVersion"), **change(live)}
-            with api_errors(f"{name} (to adopt it)"), suppress(ConflictError):
+            with api_errors(f"{name} (to change its metadata)"), suppress(ConflictError):
                 response = self._server.resource(version, name.kind).patch(
                     name=path_segment(name.name),
                     namespace=name.namespace,
@@ -203,7 +203,7 @@ class KubernetesApplier:
             if current is None or _without_status(current) != _without_status(live):
                 break
             live = current
-        raise ClusterUnavailable(f"{name} changed while it was adopted: run the command again")
+        raise ClusterUnavailable(f"{name} changed meanwhile: run the command again")
 
     def _send_apply(self, value: Object, **options: str) -> Object | Refusal:
         """Send a server-side apply. `options` selects a dry run or forces conflicts."""

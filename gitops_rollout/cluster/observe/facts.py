@@ -81,6 +81,7 @@ from gitops_rollout.revision.history import History
 from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
 from gitops_rollout.rollout.state.clocks import traffic_changed
+from gitops_rollout.rollout.state.emergency_stop import read_marks
 from gitops_rollout.rollout.state.facts import (
     ACCEPTED,
     LIVE,
@@ -221,6 +222,9 @@ class FactEvaluator:
             stable_recorded=self._stable_recorded.answer is Answer.YES,
             observed_pods=observed_pods,
             pod_identifiers=identify_pods(self._all_pods),
+            stop_marks=read_marks(
+                [*(live for _, live in self.objects.published), *self.objects.services.values()]
+            ),
             read_error=replicas.why if isinstance(replicas, Unreadable) else "",
             live_traffic=route_of(self.state).read_live_traffic(self),
             route_fault=self._find_route_fault(observed_pods or ()),

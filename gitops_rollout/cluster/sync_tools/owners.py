@@ -106,7 +106,7 @@ def find_old_owners(  # noqa: PLR0913
     marked: dict[ObjectName, list[ObjectName]] = {}
     for name, live in lives.items():
         for mark in marks_of(live):
-            marked.setdefault(_resolve_mark(mark, tools), []).append(name)
+            marked.setdefault(resolve_mark(mark, tools), []).append(name)
     listing = {
         name
         for name, syncer in tools.syncers.items()
@@ -188,7 +188,7 @@ def is_marked_by(live: Object, owner: ObjectName) -> bool:
     return any(mark in (owner, replace(owner, namespace="")) for mark in marks_of(live))
 
 
-def _resolve_mark(mark: ObjectName, tools: SyncTools) -> ObjectName:
+def resolve_mark(mark: ObjectName, tools: SyncTools) -> ObjectName:
     if mark.namespace:
         return mark
     namesakes = (name for name in tools.syncers if (name.kind, name.name) == (mark.kind, mark.name))
@@ -205,7 +205,7 @@ def _describe_owner(
     syncer: Syncer, marked: tuple[ObjectName, ...], tools: SyncTools, lives: Mapping[ObjectName, Object]
 ) -> OldOwner:
     listed = [name for name in syncer.objects or () if name in lives]
-    parent, project = _find_parent(syncer.name, tools), None
+    parent, project = find_parent(syncer.name, tools), None
     if syncer.name.kind == APPLICATION:
         project_name = tool_object(
             PROJECT, _control_namespace(syncer), text(at(syncer.live, "spec", "project"))
@@ -224,7 +224,7 @@ def _describe_owner(
     )
 
 
-def _find_parent(name: ObjectName, tools: SyncTools) -> ObjectName | None:
+def find_parent(name: ObjectName, tools: SyncTools) -> ObjectName | None:
     live = tools.objects[name]
     for reference in sequence(at(live, "metadata", "ownerReferences")):
         if at(reference, "kind") == APPLICATION_SET:

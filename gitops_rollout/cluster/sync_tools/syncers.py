@@ -224,10 +224,13 @@ class OutputSyncers:
 
     def folders_of_services(self, namespace: str, services: Iterable[FollowedService]) -> list[str]:
         """Return the folders from which the user's own Services among these are applied."""
-        folder = f"{namespace}/{SERVICES}"
-        moved = {name.name for syncer in self._by_path.get(folder, ()) for name in syncer.objects or ()}
         names = (service.name for service in services if not service.is_generated)
-        return sorted({folder if name in moved else f"{namespace}/{OTHERS}" for name in names})
+        return sorted({self.folder_of_service(namespace, name) for name in names})
+
+    def folder_of_service(self, namespace: str, name: str) -> str:
+        folder = f"{namespace}/{SERVICES}"
+        moved = {each.name for syncer in self._by_path.get(folder, ()) for each in syncer.objects or ()}
+        return folder if name in moved else f"{namespace}/{OTHERS}"
 
     def state_of(self, folder: str) -> SyncState:
         return max((syncer.state for syncer in self.of_folder(folder)), default=SyncState.UNKNOWN)

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cluster.sync_tools.owners import _find_parent
+from gitops_rollout.cluster.sync_tools.owners import find_parent
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, SyncTools, _may_be_equal, _may_read
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
 from gitops_rollout.onboarding.proposal.layout import contains, sample_rank
@@ -31,7 +31,7 @@ class Declarations:
         """Return an object's parent, that one's parent, and so on."""
         lineage = [name]
         while lineage[-1] in self.tools.objects:
-            parent = _find_parent(lineage[-1], self.tools)
+            parent = find_parent(lineage[-1], self.tools)
             if parent is None or parent in lineage:
                 break
             lineage.append(parent)

@@ -11,7 +11,7 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.observe.fields.managers import managers_of
 from gitops_rollout.cluster.sync_tools.edits import _MANAGERS
-from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, _find_parent, unrelated_objects
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_parent, unrelated_objects
 from gitops_rollout.cluster.sync_tools.syncers import (
     API_VERSIONS,
     APPLICATION,
@@ -278,7 +278,7 @@ class Retirer:
             name
             for name, syncer in running.items()
             if not syncers.keys().isdisjoint(syncer.objects or ())
-            and _find_parent(name, self._tools) in (None, name)
+            and find_parent(name, self._tools) in (None, name)
         ]
         # One that has not synced yet is no owner, but would start a second copy.
         has_rival = any(path in source.paths for syncer in running.values() for _, path in syncer.folders)

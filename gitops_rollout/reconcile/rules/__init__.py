@@ -23,6 +23,8 @@ protocols in `surroundings`.
   revisions for a while. `generated_hosts` and `lost_addresses` warn of addresses that a rename removes.
 - Routes: `policy_guard` and `idle_routes` keep requests away until a gateway's policies apply. `targets`
   finds the revisions that a user's own route reaches.
+- Without Git: `outage` judges a rollout from the last known commit, and `live_changes` selects the part of an
+  abort that may reach the cluster. `stop_marks` records that abort afterwards.
 - Deployments: `adopted_pods` tells an adopted object's pods from its successor's.
 - Deferred edits: `deferred_edits` records the fields of other objects that a revision still needs.
 """

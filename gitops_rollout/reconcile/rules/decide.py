@@ -24,6 +24,7 @@ from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.service_discovery import follow_services
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
+from gitops_rollout.reconcile.rules.stop_marks import add_stop, find_marks
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.reconcile.rules.uncounted_groups import guard_uncounted_groups
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
@@ -146,7 +147,15 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     # Add the verdicts of earlier pipelines.
     inputs = surroundings.earlier_environments.add_order(inputs, git.source)
     # Add the facts from the cluster and from metrics, and the room that other rollouts are freeing.
-    inputs, trial_plan = _observe_with_freed_room(inputs, surroundings)
+    observed, trial_plan = _observe_with_freed_room(inputs, surroundings)
+    # Record an emergency stop. An abort may need facts that a rollout does not.
+    marks = find_marks(observed, published, cluster)
+    stopped = add_stop(inputs, published, marks)
+    if stopped is not inputs:
+        observed, trial_plan = _observe_with_freed_room(stopped, surroundings)
+    inputs = observed
+    if inputs.stop is not None:
+        published = replace(published, needs_commit=True)
 
     all_rules = _Case(len(_PLAN_RULES), inputs, trial_plan, published, surroundings, location, git, cluster)
 
@@ -155,6 +164,8 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
         config_warnings = note_unversioned_config(surroundings.pipeline, git.source, inputs, planned)
         if notes := (*profile_warnings, *config_warnings, *rename_warnings):
             planned = replace(planned, notes=(*planned.notes, *notes))
+        if marks or inputs.stop:
+            planned = replace(planned, stop=inputs.stop, marks=marks)
         return render_plan(kind, key, planned, published, (inputs.source_commit, inputs.now))
 
     rendered = plan_and_render(inputs, trial_plan)

@@ -74,6 +74,12 @@ def track_joining(
         return service
     service = replace(service, joining=joining)
     live = observation.live_traffic
+    if live is not None and joining.revision == state.stable and state.stable in live.weights:
+        # An emergency stop has changed the selector before any commit did.
+        selected_at = parse_timestamp(live.changed_at) if live.changed_at else now
+        is_established = now - selected_at >= _wait_for(service, state, joining)
+        if len(wanted) == 1 and not earlier.joining and (is_established or len(live.weights) == 1):
+            return replace(service, joining=None)
     is_over = (live is None or live.is_current) and now >= _find_end(service, state, observation, now)
     return replace(service, joining=None) if is_over and len(wanted) == 1 else service
 

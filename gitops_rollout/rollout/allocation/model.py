@@ -237,6 +237,8 @@ class Goal:
     """Whether the candidate is trusted with all traffic if stable is down."""
     is_urgent: bool = False
     """Whether replicas that serve may stop to make room for stable, if the room is `FULL`."""
+    max_weight: int = 100
+    """In an abort, the weight that an emergency stop has left to the candidate."""
 
 
 class Action(Enum):

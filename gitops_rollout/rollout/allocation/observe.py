@@ -182,6 +182,8 @@ def _count_lasting(inputs: PlanInput, builder: PlanBuilder, now: Allocation) -> 
         # In the first commit, the replicas that stable has kept count as ready, unless they are seen not to
         # be. No others do even with a cluster, because a late sync may yet remove them.
         kept = {**stable.published, **estimate_unseen_workers(inputs, state)}
+        if inputs.stop is not None and state.graphs and is_stable_observed(inputs, builder):
+            return {**kept, **stable.ready}  # an emergency stop may have grown stable
         seen = {name: min(count, kept.get(name, count)) for name, count in stable.ready.items()}
         return {**kept, **seen}
     if is_stable_observed(inputs, builder):

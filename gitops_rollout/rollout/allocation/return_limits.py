@@ -16,6 +16,8 @@ def weight_beyond_stable(now: Allocation, goal: Goal) -> int:
     weight = now.route.weight
     if not now.stable.is_reachable:
         return weight
+    if not now.stable.is_down:
+        weight = min(weight, goal.max_weight)
     targets = _serving_targets(now, goal)
     ready = now.stable.ready
     names = now.route.components & targets.keys() & ready.keys()

@@ -8,7 +8,7 @@ construction, with its typed `changes`. `gate` defines gates and steps, `facts` 
 The other modules each cover one part of the state:
 
 - Progress: `phase`, `abort`, `approvals`, `origin` (the source commits), `pipeline_order` and `retention`.
-- People's decisions against a change: `veto`.
+- People's decisions against a change: `veto`. An abort that Git lacks: `emergency_stop`.
 - Time: `clocks`, `timestamps` and `time_limits`.
 - Checks: `external_checks`, `check_verdict`, `metric_window`, `metric_subjects` and `quiet_steps` (steps with
   too little traffic).

@@ -12,6 +12,7 @@ from enum import IntEnum, StrEnum
 
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.rollout.state.autoscaling import LiveScale
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.model import Crash
 from gitops_rollout.rollout.state.planned_counts import LiveCount
@@ -422,6 +423,8 @@ class Observation:
     """Why a Service lacks its published selector."""
     pod_identifiers: Mapping[str, tuple[str, ...]] = field(default_factory=dict, kw_only=True)
     """By pod name, the UID, node and addresses that prove a series to be this cluster's."""
+    stop_marks: tuple[EmergencyStop, ...] | None = field(default=None, kw_only=True)
+    """The marks on the workload's objects; None if those were not read."""
 
     def request_replicas(self, revision: str) -> Thresholds:
         """Return a revision's `serving_replicas` without its planners."""
@@ -489,6 +492,7 @@ class Observation:
             capacity_sync=max(self.capacity_sync, other.capacity_sync),
             service_sync=max(self.service_sync, other.service_sync),
             pod_identifiers=self.pod_identifiers or other.pod_identifiers,
+            stop_marks=other.stop_marks if self.stop_marks is None else self.stop_marks,
         )
 
     def missing(self, facts: tuple[Fact, ...]) -> tuple[Fact, ...]:

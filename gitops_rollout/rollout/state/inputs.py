@@ -24,6 +24,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import LegacyRevision
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Finding, Observation
 from gitops_rollout.rollout.state.followed_service import FollowedService
 from gitops_rollout.rollout.state.kept_fields import KeptField
@@ -224,6 +225,8 @@ class PublishedState:
     """
     has_lost_commits: bool = False
     """Whether the cluster holds changes that neither the branch nor the cache knows."""
+    needs_commit: bool = False
+    """Whether a commit is due even if the plan changes nothing, because something happened in an outage."""
 
     @property
     def head_version(self) -> FolderContents:
@@ -304,6 +307,8 @@ class PlanInput:
     """Answers `is_later_commit` from the source's history. Without it, any other commit counts as later."""
     search_controls: Callable[[WorkloadKey, str], Object | None] | None = field(default=None, compare=False)
     """Returns the controls that came with the source's pods, without the scaling since a given commit."""
+    stop: EmergencyStop | None = None
+    """An emergency stop that this plan has to record."""
 
     def __post_init__(self) -> None:
         if Kind not in type(self.kind).__mro__:

@@ -1,5 +1,6 @@
 """Collect the evidence from which `advance_abort` decides."""
 
+from dataclasses import replace
 from fractions import Fraction
 
 from gitops_rollout.api.policy.policy import Proof
@@ -38,7 +39,7 @@ def observe_abort(inputs: PlanInput, builder: PlanBuilder, *, adds_workers: bool
     return Evidence(
         setup=_describe_setup(inputs, builder),
         allocation=observe_return(inputs, builder),
-        goal=abort_goal(builder),
+        goal=replace(abort_goal(builder), max_weight=inputs.stop.weight if inputs.stop else 100),
         moved_at=parse_timestamp(state.since.last_progress),
         predates_wait=previous is not None and previous.abort.since != state.abort.since,
         stable=_observe_stable(inputs, builder, adds_workers=adds_workers),
@@ -67,7 +68,8 @@ def _describe_setup(inputs: PlanInput, builder: PlanBuilder) -> Setup:
         limits=builder.limits,
         has_own_objects=strategy_traits(inputs.kind).object_per_revision,
         is_downtime=state.stops_stable_first and not manages_routers(state),
-        proves_gates=builder.policy.proof is Proof.CLUSTER,
+        # After an emergency stop, the cluster differs from the output, and so proves no gate.
+        proves_gates=builder.policy.proof is Proof.CLUSTER and inputs.stop is None,
         extends_deadline=is_left_out(inputs.desired.policy or builder.policy, "rollback"),
         is_unrouted=state.published.split is not None,
         selects_pods=route.selects_pods,
@@ -79,11 +81,12 @@ def _observe_stable(inputs: PlanInput, builder: PlanBuilder, *, adds_workers: bo
     state, observation = builder.state, inputs.observation
     begins = state.abort.stage is Stage.RECORDED
     is_empty = begins and stable_capacity.is_published_empty(inputs, builder)
+    was_diverted = builder.previous is not None and bool(builder.previous.published.diverted)
     return StableFacts(
         needs_replicas=begins and (adds_workers or _needs_replicas(inputs, builder)),
         cannot_regrow=begins and not is_empty and _cannot_regrow(inputs, builder),
         is_published_empty=is_empty,
-        was_down=builder.previous is not None and bool(builder.previous.published.diverted),
+        was_down=was_diverted and (inputs.stop is None or inputs.stop.weight == 100),
         is_unbound=is_stable_unbound(state),
         awaits_binding=is_stable_unbound(state) and manages_routers(state) and state.withdraw is None,
         is_ready=observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.YES,

@@ -22,6 +22,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.report.check_rows import CheckRow
 from gitops_rollout.report.conditions import describe_awaited
+from gitops_rollout.report.due_rollback import DueRollback
 from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.pipeline_groups import Place
@@ -126,6 +127,7 @@ class Row:
     queued: tuple[str, ...] = ()
     """The source's other revisions that wait for an earlier pipeline or for this rollout."""
     counterparts: Annotated[SkipJsonSchema[tuple[Place, ...]], Field(exclude=True)] = ()
+    due_rollback: DueRollback | None = None
 
     @property
     def place(self) -> str:
@@ -213,6 +215,7 @@ def build_row(
         output=report.seen.container_output,
         queued=view.queued,
         counterparts=report.counterparts,
+        due_rollback=report.due,
     )
 
 

@@ -55,6 +55,8 @@ def describe_step_size(step: Step) -> str:
 
 def list_commands(row: Row) -> list[tuple[str, str]]:
     """Return the commands that end or inspect a workload's wait, each with a label; the abort comes last."""
+    if row.due_rollback is not None:
+        return [(step.purpose, step.command) for step in row.due_rollback.steps]
     texts = (row.waiting.command, row.waiting.how, row.waiting.back) if row.waiting is not None else ()
     labelled = [(label, text) for text in dict.fromkeys(texts) if (label := _command_label(text))]
     return sorted(labelled, key=lambda pair: pair[0] == "Abort")

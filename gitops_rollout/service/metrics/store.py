@@ -47,6 +47,10 @@ COUNTERS: Mapping[str, tuple[str, tuple[str, ...]]] = {
 PIPELINE_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_last_pass_timestamp_seconds": ("Time of the last successful pass.", ("pipeline",)),
     "rollout_pipeline_failing": ("The error that currently makes passes fail.", ("pipeline", "reason")),
+    "rollout_known_commit_age_seconds": (
+        "While Git is unavailable, the age of the commit in use.",
+        ("pipeline",),
+    ),
     "rollout_token_expiry_timestamp_seconds": ("When a token expires.", ("pipeline", "credential")),
     "rollout_failure": (
         "An ongoing failure of a component, such as the forge, the cluster or the metrics server.",
@@ -81,6 +85,8 @@ class MetricsStore:
     """Pipeline → the label values of the workloads that no pass observes, and that serve nothing."""
     token_expiries: dict[str, Mapping[str, datetime]] = field(default_factory=dict)
     """By pipeline and credential."""
+    watched_commits: dict[str, datetime] = field(default_factory=dict)
+    """Pipeline whose output is unavailable → the date of its last known commit."""
 
     def has_baseline(self, pipeline: str) -> bool:
         return pipeline in self.baselined_pipelines
@@ -105,6 +111,7 @@ class MetricsStore:
             self.failures.pop(pipeline, None)
             self.outages.pop(pipeline, None)
             self.token_expiries.pop(pipeline, None)
+            self.watched_commits.pop(pipeline, None)
 
     def record_baseline(self, report: Report) -> None:
         """Record the state of all workloads as the starting point for comparisons, without counting
@@ -129,6 +136,7 @@ class MetricsStore:
         with self._lock:
             self._count_pass(report.pipeline, "wrote" if wrote else "rested", seconds)
             self.pass_errors.pop(report.pipeline, None)
+            self.watched_commits.pop(report.pipeline, None)
             self.last_success_at[report.pipeline] = now
             self.token_expiries[report.pipeline] = report.token_expiries
             self.counters["rollout_commits", (report.pipeline,)] += len(report.commits)
@@ -138,6 +146,13 @@ class MetricsStore:
             for labels in self._vanished(report):
                 del self.readings[labels]
         return {labels: gpus for labels, gpus in spared_gpus.items() if gpus}
+
+    def record_watch(self, report: Report) -> None:
+        """Record the workloads of a pass that could not use the output branch."""
+        with self._lock:
+            self.readings |= {reading.labels: reading for reading in _readings(report)}
+            if report.watched_commit_at is not None:
+                self.watched_commits[report.pipeline] = report.watched_commit_at
 
     def _vanished(self, report: Report) -> list[tuple[str, ...]]:
         """Return the labels of the workloads that a pass has removed, or neither reported nor skipped."""
@@ -183,7 +198,9 @@ class MetricsStore:
             last_success_at, pass_errors = dict(self.last_success_at), dict(self.pass_errors)
             failures = sorted(labels for series in self.failures.values() for labels in series)
             down = {labels for series in self.outages.values() for labels in series}
-            token_expiries = dict(self.token_expiries)
+            token_expiries, watched_commits = dict(self.token_expiries), dict(self.watched_commits)
+        for name, date in watched_commits.items():
+            yield "rollout_known_commit_age_seconds", (name,), max(0.0, (now - date).total_seconds())
         for name, expiries in token_expiries.items():
             for credential, expiry in expiries.items():
                 yield "rollout_token_expiry_timestamp_seconds", (name, credential), expiry.timestamp()

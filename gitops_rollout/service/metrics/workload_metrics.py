@@ -25,6 +25,7 @@ WORKLOAD_GAUGES: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "rollout_blocked": ("Codes that block a workload, refuse its spec or hold its rollout.", ("reason",)),
     "rollout_outage": ("1 while nothing serves, except during a first load or an accepted one.", ()),
     "rollout_rollback_stuck": ("1 while a return to stable has stopped moving.", ("cause",)),
+    "rollout_rollback_due": ("1 while a rollback cannot be written to Git.", ("why", "cause")),
     "rollout_traffic_share": (
         "Published traffic weight of a revision, 0 to 1.",
         ("revision",),
@@ -83,6 +84,7 @@ class WorkloadMetrics:
     outage: bool = False
     stuck_return: str = ""
     """The cause of a return to stable that has stopped moving."""
+    due_rollback: tuple[str, str] | None = None
 
     def samples(self, now: datetime) -> Iterator[tuple[str, tuple[str, ...], float]]:
         """Yield each gauge's name, label values (without the workload's) and value."""
@@ -96,6 +98,8 @@ class WorkloadMetrics:
             yield "rollout_outage", (), 1
         if self.stuck_return:
             yield "rollout_rollback_stuck", (self.stuck_return,), 1
+        if self.due_rollback:
+            yield "rollout_rollback_due", self.due_rollback, 1
         if self.candidate_traffic_percent is not None:
             yield "rollout_traffic_share", (self.stable,), (100 - self.candidate_traffic_percent) / 100
             yield "rollout_traffic_share", (self.candidate,), self.candidate_traffic_percent / 100
@@ -155,6 +159,7 @@ def workload_metrics_of(pipeline: str, report: WorkloadReport) -> WorkloadMetric
         room=None if report.is_skippable else view.room,  # no later pass would see the wait end
         outage=view.outage and not report.is_skippable,
         stuck_return=view.stuck_return.value if view.stuck_return else "",
+        due_rollback=(report.due.why, report.due.cause) if report.due else None,
     )
 
 

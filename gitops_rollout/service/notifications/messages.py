@@ -14,6 +14,7 @@ from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
 from gitops_rollout.api.text.controls import printable_json, single_line
+from gitops_rollout.report.due_rollback import SYNC_PAUSED
 from gitops_rollout.report.reasons import Health, Trait, reasons_with
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
@@ -51,6 +52,7 @@ class RolloutNotification:
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
             ("Warning", _stuck_rollback_warning(row)),
+            *(("Warning", warning) for warning in _list_paused_syncs(row)),
             ("Pod", _describe_crash(row)),
             ("Room", row.room.message if row.room else ""),
             ("Pull request", row.link),
@@ -156,12 +158,20 @@ def _stuck_rollback_warning(row: Row) -> str:
     return next((warning for warning in row.warnings if warning.endswith("[ROLLBACK_STUCK]")), "")
 
 
+def _list_paused_syncs(row: Row) -> list[str]:
+    return [warning.message for warning in row.warning_details if warning.code == SYNC_PAUSED]
+
+
 def rollout_stamp(row: Row) -> str:
     """Return a rollout's state, candidate and gate branch, and whether it is down, fails or is stuck.
 
     The message is left out: new wording is no change.
     """
     stamp = " ".join((row.state, row.candidate.partition(" ")[0], row.branch))
+    if (due := row.due_rollback) is not None:  # each new command is a change
+        return f"{stamp} due {due.weight} {_digest(repr([step.purpose for step in due.steps]))}"
+    if paused := _list_paused_syncs(row):
+        stamp += f" paused {_digest(repr(paused))}"
     if row.outage:
         return f"{stamp} outage"
     if _stuck_rollback_warning(row):

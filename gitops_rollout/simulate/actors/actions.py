@@ -15,6 +15,8 @@ from typing import TypeAlias
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.rules.stop_marks import is_recorded
 from gitops_rollout.rollout.routers.delivery import policy_to_send
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
@@ -30,6 +32,7 @@ from gitops_rollout.simulate.actors.users import GateBranch
 from gitops_rollout.simulate.cluster.manifests import ARGO_PROTECTION
 from gitops_rollout.simulate.cluster.routers import PolicyClient
 from gitops_rollout.simulate.cluster.sync_agent import SyncAgent
+from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.capacity_checks import (
     describe_rejection_for_room,
     must_give_up_capacity,
@@ -214,14 +217,15 @@ class Actors:
             self._run_checks(AFTER_GATE_PUSH, service)
             return f"asks {service.gate_name}"
         self._consecutive_writes += 1
-        self._record_excuses(service)
+        self.record_excuses(service.last_rendered, service.observation)
         if self.world.scheduler.pool is not None and not self._may_lose_pods:
             self.world.judge(WAITS_FOR_ROOM, describe_rejection_for_room(self.world))
         return self.world.branch.commits[update.new or ""].subject
 
-    def _record_excuses(self, service: SimulatedService) -> None:
+    def record_excuses(self, rendered: RenderedPlan | None, seen: Observation) -> None:
         """Record why a pass moved traffic or stopped pods without proof, and whether it saw the cluster."""
-        codes, seen, ledger = {note.code for note in service.notes}, service.observation, self.world.ledger
+        codes = {note.code for note in rendered.plan.notes} if rendered is not None else set()
+        ledger = self.world.ledger
         state = self.world.snapshot.state
         if "ROLLBACK_DEADLINE" in codes:
             is_blind = state is None or state.stable not in seen.serving_replicas
@@ -230,7 +234,7 @@ class Actors:
             )
         if codes & {"DRAIN_DEADLINE", "DRAIN_SKIPPED"} and seen.answer_to(LIVE) is Answer.UNKNOWN:
             ledger = replace(ledger, drained_blindly=True)
-        planned = service.last_rendered.state if service.last_rendered is not None else None
+        planned = rendered.state if rendered is not None else None
         if planned is not None and planned.phase.abandons_candidate:
             if any(finding.fails_most_requests for finding in seen.findings.values()):
                 ledger = replace(ledger, candidate_fails=True)
@@ -274,6 +278,13 @@ class Actors:
 
         def sync() -> str:
             world = self.world
+            if agent.paused_for is not None:
+                state = world.snapshot.state
+                if state is None or not (is_recorded(agent.paused_for, state) or world.ledger.rewound):
+                    return ""
+                agent.end_pause()
+                agent.sync(Faults(), world.rng)
+                return "is resumed"
             if world.faults.stall and agent.stalled_until is None and world.rng.random() < world.faults.stall:
                 agent.stall(world.now + timedelta(minutes=world.rng.randint(1, 60)))
                 return "stalls"
@@ -440,7 +451,7 @@ class Actors:
         self._begin_pass(self.command_process, command, observation, outside)
         while self.command_process.has_pushes:
             self.command_process.push()
-        self._record_excuses(self.command_process)
+        self.record_excuses(self.command_process.last_rendered, self.command_process.observation)
         return str(command.kind)
 
     def abort_deadlock(self) -> str:

@@ -28,6 +28,8 @@ class Disruptions:
 
     world: World
     events: list[Event] = field(default_factory=list)
+    git_outage: tuple[timedelta, timedelta | None, bool] | None = None
+    """The arguments of a `GitOutage` that has just begun."""
 
     def draw(self, faults: Faults, load_time: timedelta) -> None:
         """Schedule the faults. Call it just before the source changes to the new spec."""
@@ -56,6 +58,16 @@ class Disruptions:
             pool.node_delay = rng.randint(2, 20) * _MINUTE
         if pool and rng.random() < faults.unmatched_selector:
             self.misspell_selector(draw_length())
+        self._draw_git_outage(faults, rng, draw_start(), draw_length())
+
+    def _draw_git_outage(self, faults: Faults, rng: Random, start: timedelta, length: timedelta) -> None:
+        if rng.random() < faults.git_outage:
+            self.lose_git(
+                start,
+                length,
+                rng.choice((None, timedelta(), length * rng.random())),
+                was_fetched=rng.random() < 0.5,
+            )
 
     def schedule(self, delay: timedelta, actor: str, act: Callable[[], str]) -> None:
         self.events.append(Event(self.world.now + delay, actor, act))
@@ -63,6 +75,20 @@ class Disruptions:
 
     def pop_due(self) -> Event | None:
         return self.events.pop(0) if self.events and self.events[0].time <= self.world.now else None
+
+    def lose_git(
+        self,
+        start: timedelta,
+        length: timedelta,
+        abort_after: timedelta | None = None,
+        *,
+        was_fetched: bool = True,
+    ) -> None:
+        def begin() -> str:
+            self.git_outage = length, abort_after, was_fetched
+            return "Git goes down"
+
+        self.schedule(start, "outside", begin)
 
     def close_window(self, minutes: int) -> None:
         self._edit(replace(self._edits, window_minutes=minutes))

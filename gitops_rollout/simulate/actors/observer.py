@@ -49,9 +49,9 @@ _REUSE_PERIOD = timedelta(minutes=1)
 """How long an observation of unchanged objects is reused. Some facts depend on the time alone."""
 
 
-def observe_world(world: World) -> Observation:
-    """Return the true facts about the head of the output branch; none if it is unreadable."""
-    published = world.location.published_state(world.branch.head)
+def observe_world(world: World, against: PublishedState | None = None) -> Observation:
+    """Return the true facts about a state, by default the head's; none if that is unreadable."""
+    published = against or world.location.published_state(world.branch.head)
     if not isinstance(published, PublishedState):
         return EMPTY_OBSERVATION
     observation, router_policy = _observe_cluster(world, published), published.file.state.routerPolicy
@@ -85,7 +85,7 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
         world.cluster.scaled,
         controller.prunes,
     )
-    inputs = (world.branch.head, objects)
+    inputs = (world.branch.head, published.file.state.seq, objects)
     if world.last_observation is not None:
         cached_inputs, observed_at, observation = world.last_observation
         if observed_at <= world.now < observed_at + _REUSE_PERIOD and cached_inputs == inputs:
@@ -167,11 +167,15 @@ class SimulatedObserver:
         manifest, cluster = Manifest(b"", value), self.world.cluster
         return cluster.admission_check(cluster.live.get(manifest.key), manifest)
 
-    def observe(self) -> Observation:
+    def observe(self, against: PublishedState | None = None) -> Observation:
         """Return the observation for a pass. It is empty under Manual proof without a cluster."""
         if not (self.has_cluster or self._uses_cluster_proof()):
             return EMPTY_OBSERVATION
-        observation = self._maybe_stale(self._with_check_results(observe_world(self.world)))
+        observation = self._with_check_results(observe_world(self.world, against), against)
+        if against is None:
+            observation = self._maybe_stale(observation)
+        else:
+            self._previous = None
         hidden = self.always_hidden | {
             fact_type
             for fact_type, draw in self._hide_draws.items()
@@ -235,10 +239,12 @@ class SimulatedObserver:
         policies = (head.policy if head is not None else None, source_policy)
         return any(policy is not None and policy.proof is Proof.CLUSTER for policy in policies)
 
-    def _with_check_results(self, observation: Observation) -> Observation:
+    def _with_check_results(
+        self, observation: Observation, against: PublishedState | None = None
+    ) -> Observation:
         """Add the results of the current step's metric checks."""
         location = self.world.location
-        published = location.published_state(self.world.branch.head)
+        published = against or location.published_state(self.world.branch.head)
         if not isinstance(published, PublishedState):
             return observation
         state = published.file.state

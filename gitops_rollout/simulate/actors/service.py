@@ -5,6 +5,7 @@ happen one per step. The process can therefore crash between any two pushes, and
 between. If a push to the output branch loses that race, the rest of the pass is dropped.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
@@ -20,6 +21,7 @@ from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.rules.decide import decide
 from gitops_rollout.reconcile.rules.dry_run import DRY_RUN_REFUSED
+from gitops_rollout.reconcile.rules.outage import Outage, Watch, watch
 from gitops_rollout.reconcile.rules.surroundings import Surroundings
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Observation
@@ -102,6 +104,8 @@ class SimulatedService:
     """The last head that this process saw or pushed, used to detect a rewind."""
     has_cache: bool = False
     """Whether a pass has finished since the process started."""
+    outage: Outage | None = None
+    """What it has found while Git was down. It keeps that until a pass has pushed."""
 
     def __post_init__(self) -> None:
         self.push_queue = DeferredPushRepository.view_of(self.branch)
@@ -166,13 +170,15 @@ class SimulatedService:
         self.read_problem = str(head) if isinstance(head, Problem) else ""
         self.idle_pass = None
         if isinstance(head, PublishedState):
+            if self.outage is not None:
+                plan_input, head = self.outage.resume(plan_input, head)
             self.last_rendered = self._decide(head, plan_input, source_state, outside)
         elif isinstance(head, Unpublished):
             self.last_rendered = self._plan_first_commit(head, plan_input, outside)
         if not self.read_problem and self.last_rendered is not None:
             self._publish(self.last_rendered, plan_input)
         if not self.has_pushes:
-            self.has_cache = True
+            self.has_cache, self.outage = True, None
             self.idle_pass = replace(this_pass, wake_at=self._next_deadline())
         return self.has_pushes
 
@@ -187,8 +193,31 @@ class SimulatedService:
             return False
         if update.ref == MAIN:
             self._last_known_head = update.new
-            self.has_cache = True
+            self.has_cache, self.outage = True, None
         return True
+
+    def watch(
+        self,
+        now: datetime,
+        command: Command | None,
+        observe: Callable[[PublishedState], Observation],
+        outside: OutsideSystems,
+    ) -> Watch | None:
+        """Judge the rollout while Git is down. Raises Refused if the command cannot be carried out."""
+        known = self.location.published_state(self.branch.head)
+        if self.outage is None or not isinstance(known, PublishedState):
+            return None
+
+        def surround(published: PublishedState) -> Surroundings:
+            return replace(
+                self._surroundings(_UNREADABLE_SOURCE, outside),
+                observe=lambda inputs: (replace(inputs, observation=observe(published)), None),
+            )
+
+        result = watch(self._plan_input(_UNREADABLE_SOURCE, now, command), known, surround, self.outage)
+        if command is None:
+            self.outage = self.outage.with_findings({str(self.location.key): result.watched})
+        return result
 
     def drop_pushes(self) -> None:
         """Discard the remaining pushes of the current pass."""
@@ -234,17 +263,20 @@ class SimulatedService:
     def _decide(
         self, published: PublishedState, inputs: PlanInput, source_state: SourceState, outside: OutsideSystems
     ) -> RenderedPlan:
+        surroundings = self._surroundings(source_state, outside)
+        inputs = outside.add_order(inputs)
+        return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
+
+    def _surroundings(self, source_state: SourceState, outside: OutsideSystems) -> Surroundings:
         output = Output(self.branch, self.branch.head, ROOT)
-        surroundings = Surroundings(
+        return Surroundings(
             pipeline=PIPELINE,
             git=SimulatedGit(source_state.parsed, output, self.branch.refs(GATE_REF_PATTERN)),
-            observe=lambda observed: (observed, None),  # `inputs` has the observation already
+            observe=lambda observed: (observed, None),  # the inputs have the observation already
             cluster=outside.cluster,
             judge_step=outside.judge_step,
             earlier_environments=outside.earlier_environments,
         )
-        inputs = outside.add_order(inputs)
-        return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
 
     def _publish(self, rendered: RenderedPlan, plan_input: PlanInput) -> None:
         """Run the production publisher. Its pushes end up in `push_queue`."""

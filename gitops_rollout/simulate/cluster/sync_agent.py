@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from random import Random
 
+from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.simulate.cluster.api_server import SimulatedApiServer
 from gitops_rollout.simulate.cluster.manifests import KindAndName, Manifest, ManifestCache
 from gitops_rollout.simulate.faults import Faults
@@ -35,6 +36,10 @@ class SyncAgent:
     _stalled_on: str | None = None
     read_others: Callable[[str], Mapping[KindAndName, Manifest]] = lambda _commit: {}
     """Returns the objects of a commit that this agent applies besides its folder. They are never retried."""
+    paused_for: EmergencyStop | None = None
+
+    def end_pause(self) -> None:
+        self.paused_for = self.stalled_until = self._stalled_on = None
 
     def stall(self, until: datetime) -> None:
         """Stop syncing. The next sync is then that of today's head, like a retry that finally succeeds."""

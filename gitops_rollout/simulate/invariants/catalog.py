@@ -217,6 +217,13 @@ IN_PLACE_INVARIANTS = (
 
 INVARIANTS = (
     Invariant(
+        "emergency-stop-holds",
+        "a candidate that was stopped without Git regains no traffic and does not become stable",
+        step_check=unattended_checks.emergency_stop_holds,
+        needs_careful_users=True,
+        excuses=(Excuse.STABLE_DOWN,),
+    ),
+    Invariant(
         "pool-precedes-reference",
         "a route references only pools that an earlier commit published",
         commits.pool_precedes_reference,
@@ -502,6 +509,7 @@ KEEPS_TO_CAPACITY = Invariant(
     needs_careful_users=True,
     applies_to=is_parallel,
 )
+STOP_KEEPS_PODS = Invariant("emergency-stop-keeps-pods", "no pod is stopped while Git is down")
 WAITS_FOR_ROOM = Invariant("waiting-is-not-failing", "a lack of GPUs rejects no revision")
 _KEEPS_CAPACITY = Invariant(
     "capacity-is-kept",
@@ -523,6 +531,7 @@ PASS_AND_RUN_INVARIANTS = (
     FREES_GPUS,
     KEEPS_TO_CAPACITY,
     WAITS_FOR_ROOM,
+    STOP_KEEPS_PODS,
     SETTLES,
     NO_FORCE,
     COUNT_IS_KEPT,

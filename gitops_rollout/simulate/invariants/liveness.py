@@ -44,6 +44,9 @@ class Liveness:
     """The service's commits since the last progress or outside change."""
 
     def __post_init__(self) -> None:
+        self.restart_clock()
+
+    def restart_clock(self) -> None:
         # After the clock was set back, waits that began earlier end that much later.
         self._progressed_at = self._excused_at = max(
             self.world.now, self.world.latest_time, *self.world.loading.ready_at.values()

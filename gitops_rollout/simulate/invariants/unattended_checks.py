@@ -204,3 +204,16 @@ def _is_only_one_serving(cluster: WorldSnapshot, revision: str | None, other: st
         and not cluster.can_serve(other)
         and not cluster.is_recovering(other or "")
     )
+
+
+def emergency_stop_holds(before: WorldSnapshot, after: WorldSnapshot) -> str:
+    stop, state = after.ledger.emergency_stop, after.state
+    if stop is None or state is None or state.attempt != stop.attempt:
+        return ""
+    if state.stable == stop.revision:
+        return f"{stop.revision} has become stable"
+    old, new = (each.traffic_split.plain.get(stop.revision, 0) for each in (before, after))
+    is_rerouted = before.programmed_route is not after.programmed_route
+    if is_rerouted and new > old and 100 * new > stop.weight:
+        return f"{stop.revision} has {float(new):.0%} of the traffic again"
+    return ""

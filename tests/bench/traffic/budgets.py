@@ -104,7 +104,7 @@ class BudgetRollout(Rollout):
         if self.stable_pods or self.weight:  # otherwise this is the downtime
             super()._route(request)
 
-    def _with_check_results(self, observation):
+    def _with_check_results(self, observation, _against=None):
         world = self.world
         if world.snapshot.state is None or world.snapshot.state.candidate is None:
             return observation

@@ -143,5 +143,5 @@ def test_adoption_survives_a_status_update_but_not_an_edit(team: ApplyingPipelin
         read = applier.annotate(read["apiVersion"], read, {"owner": "new"})
         assert read["metadata"]["annotations"]["owner"] == "new"
         team.server.ask("PATCH", path, {"metadata": {"annotations": {"owner": "other"}}}, MERGE)
-        with pytest.raises(ClusterUnavailable, match="changed while it was adopted"):
+        with pytest.raises(ClusterUnavailable, match="changed meanwhile"):
             applier.annotate(read["apiVersion"], read, {"owner": "newer"})

@@ -11,6 +11,7 @@ import pytest
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
+from tests.abort.faults import small_disk
 from tests.cli.shell import Team, create_team
 from tests.reconcile.support.specs import serving
 
@@ -41,18 +42,11 @@ class Disk:
 def disk(tmp_path: Path) -> Iterator[Disk]:
     place = tmp_path / "disk"
     place.mkdir()
-    mounted = subprocess.run(
-        ["mount", "-t", "tmpfs", "-o", "size=4m", "none", place], capture_output=True, check=False
-    )
-    if mounted.returncode:
-        pytest.skip(f"no file system can be mounted on this machine: {mounted.stderr.decode().strip()}")
     team = create_team(tmp_path)
     defaults = settings_from_urls(str(team.source), str(team.output), {"kthena": "main"})
     settings = replace(defaults, cache=str(place / "cache"), listen=("127.0.0.1", 0))
-    try:
+    with small_disk(place):
         yield Disk(place, team, ServiceJobs(ActiveSettings(settings)))
-    finally:
-        subprocess.run(["umount", "--lazy", place], check=True)
 
 
 @pytest.mark.slow

@@ -135,11 +135,14 @@ class StandIn:
             for application in applications
             if any(owner["uid"] == uid for owner in application["metadata"].get("ownerReferences", ()))
         }
+        kept = {REFRESH, *application_set["spec"].get("preservedFields", {}).get("annotations", ())}
         for wanted in self._generated.get(uid, ()):
             live = existing.pop(wanted["metadata"]["name"], None)
             if live is None:
                 self._objects.create(wanted, "argocd-applicationset-controller")
-            elif "deletionTimestamp" not in live["metadata"] and (change := _revert_edits(live, wanted)):
+            elif "deletionTimestamp" not in live["metadata"] and (
+                change := _revert_edits(live, wanted, kept)
+            ):
                 self._objects.patch(live, change, "argocd-applicationset-controller")
         for application in existing.values() if uid in self._generated else ():
             self._objects.delete(application)
@@ -401,11 +404,11 @@ def _contains(live: Any, target: Any) -> bool:
     return bool(live == target)
 
 
-def _revert_edits(live: Any, wanted: Any) -> Any:
+def _revert_edits(live: Any, wanted: Any, kept: set[str]) -> Any:
     """Return the patch that restores a generated Application's spec, annotations and finalizers."""
 
     def select(value: Any) -> Any:
-        annotations = {key: part for key, part in annotations_of(value).items() if key != REFRESH}
+        annotations = {key: part for key, part in annotations_of(value).items() if key not in kept}
         finalizers = value["metadata"].get("finalizers", [])
         return {"spec": value["spec"], "metadata": {"annotations": annotations, "finalizers": finalizers}}
 

@@ -36,11 +36,31 @@ def run_command(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if inputs.command is not None:
         _, run = _COMMANDS[inputs.command.kind]
         builder = run(inputs, builder, inputs.command)
+    builder = _reject_stopped(inputs, builder)
     builder = verdicts.roll_back_on_failure(verdicts.record_probe_results(inputs, builder))
     if builder.rolling_back and _leaves_abort_to_service(inputs, before):
         state = builder.state
         return before.with_state(rejected=state.rejected, verdicts=state.verdicts, vetoes=state.vetoes)
     return _give_up_candidate(inputs, builder) if builder.state._has_recorded_abort else builder
+
+
+def _reject_stopped(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record the verdict of an emergency stop, and that its candidate is not worth keeping."""
+    stop, state = inputs.stop, builder.state
+    if stop is None:
+        return builder
+    if stop.why in ("failed", "unhealthy") and state.offered is not None:
+        revision = builder.history[stop.revision]
+        rejected = Rejected(revision.id, revision.digest, state.attempt, state.published.step, "failed")
+        if stop.why == "failed":
+            code, rejected = "CHECK_FAILED", replace(rejected, said=stop.reason)
+        else:
+            code, rejected = "CANDIDATE_UNHEALTHY", replace(rejected, unhealthy=stop.reason)
+        message = f"{revision.id} failed while Git was unavailable, and is rolled back: {stop.reason}"
+        builder = end_attempt(builder.with_state(rejected=rejected)).note(code, message)
+    if stop.is_failing and builder.rolling_back and builder.state.published.has_traffic:
+        return builder.with_abort(replace(builder.state.abort, is_failing=True))
+    return builder
 
 
 def _leaves_abort_to_service(inputs: PlanInput, builder: PlanBuilder) -> bool:

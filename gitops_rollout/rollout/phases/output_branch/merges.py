@@ -69,13 +69,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     if merge is MergeOutcome.FRESH and due and _deleted_files_were_edited(inputs, published, due):
         merge = MergeOutcome.VOID
     strategy = strategy_of(inputs.kind)
-    code = "NOT_KEPT"
-    why_withheld = strategy.withheld(inputs.observation, builder.state, due)
-    # The service scales stable down only now, so it can still refrain if a fix has become due meanwhile.
-    fix = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or find_route_hold(inputs, builder, due)
-    if due is not None and due.stable_replicas is not None and fix is not None:
-        code = "MERGE_WITHHELD"
-        why_withheld = f"gate {due.step} was merged, but has no effect: it waits for {fix}"
+    code, why_withheld = _why_withheld(inputs, builder, due)
     if merge is MergeOutcome.FRESH and due and (cause := _find_late_hold(inputs, builder, due)):
         message = f"gate {due.step} was merged, but stable keeps running: the downtime waits for {cause}"
         builder = builder.note("MERGE_WITHHELD", message)
@@ -104,6 +98,17 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
     # Nor do they unless the cluster is known to honour the partition field (`kept`).
     trusted = trusted and strategy.kept(inputs.observation)
     return candidate_edits.handle_candidate_edits(inputs, published, builder, trusted=trusted)
+
+
+def _why_withheld(inputs: PlanInput, builder: PlanBuilder, due: gates.Gate | None) -> tuple[str, str]:
+    """Return the code and the message if a merge of this gate must have no effect."""
+    if due is not None and due.step == gates.COMPLETE and inputs.stop is not None and inputs.stop.rejects:
+        return "MERGE_WITHHELD", f"gate {due.step} was merged, but has no effect: it met an emergency stop"
+    # The service scales stable down only now, so it can still refrain if a fix has become due meanwhile.
+    fix = inputs.desired.find_hold(HoldKind.STABLE_NEEDED) or find_route_hold(inputs, builder, due)
+    if due is not None and due.stable_replicas is not None and fix is not None:
+        return "MERGE_WITHHELD", f"gate {due.step} was merged, but has no effect: it waits for {fix}"
+    return "NOT_KEPT", strategy_of(inputs.kind).withheld(inputs.observation, builder.state, due)
 
 
 def _find_mergeable_gate(
