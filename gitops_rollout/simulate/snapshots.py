@@ -173,8 +173,6 @@ class Ledger:
     """Whether a service without a cache has found the cluster ahead of the branch since the last merge."""
     superseded: bool = False
     """Whether a newer revision, and no abort, revert or failure, is why the candidate is being removed."""
-    emergency_stop: EmergencyStop | None = None
-    """The last one that rejected a candidate, with the traffic that it left."""
     downtime: bool = False
     """Whether one revision was stopped for the other under `capacity.downtime`, which does not serve yet."""
     candidate_fails: bool = False
@@ -187,6 +185,8 @@ class Ledger:
     """Whether the candidate got all traffic because a fault kept stable from serving."""
     load: int = 0
     """The replicas that all traffic needs, where a scaler follows that. 0 means those of the old spec."""
+    emergency_stop: EmergencyStop | None = None
+    """The last one that rejected a candidate, with the traffic that it left."""
 
     def with_scaling(self, before: Thresholds, after: Thresholds) -> "Ledger":
         """Record a change of the replica counts."""

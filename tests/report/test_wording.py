@@ -10,7 +10,7 @@ from gitops_rollout.gates.text.rollback_notice import RollbackCause, rollback_li
 from gitops_rollout.gates.text.step_gates.checklist import _ANY_FACT_TEXT
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.reconcile.pending_gate import PendingGate
-from gitops_rollout.reconcile.publisher import _build_report
+from gitops_rollout.reconcile.publisher import build_report
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
@@ -33,7 +33,7 @@ def simulate(shape, terms, **rates):
     for _ in simulation.snapshots():
         if rendered := simulation.world.services[0].last_rendered:
             kind = kind_named(rendered.key.kind)
-            report = _build_report(SimpleNamespace(kind=kind), rendered, str)
+            report = build_report(SimpleNamespace(kind=kind), rendered, str)
             describer = PendingGate(
                 SimpleNamespace(has=lambda _: False), "main:rollouts", True, report.impact
             )

@@ -17,6 +17,7 @@ from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.reconcile.rules.outage import Watch, list_files_after
+from gitops_rollout.reconcile.rules.stop_marks import is_pending
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.emergency_stop import MARK, EmergencyStop
@@ -90,7 +91,9 @@ def find_live_changes(watch: Watch, services: Versions, read_live: Callable[[Obj
         moves = [change for change in routes if change is not None]
         changes = [*moves, *changes]
         weight = planned if moves else weight
-    return LiveChanges(changes=tuple(filter(None, changes)), weight=weight, obstacle=obstacle)
+    is_marked = any(mark.rejects and is_pending(mark, watch.published.file.state) for mark in watch.marks)
+    due = (change for change in changes if change and not (is_marked and change.effect is Effect.MARK))
+    return LiveChanges(changes=tuple(due), weight=weight, obstacle=obstacle)
 
 
 def _why_traffic_stays(watch: Watch, state: State) -> str:

@@ -5,6 +5,7 @@ planner and publisher, one push per step, and `observer` gives it cluster facts.
 edits on the output branch, and `review` decides whether a careful user would merge a gate. `accidents` and
 `pod_faults` inject events that no user causes.
 
-`disruptions` are faults that last for hours, and `mishaps` are users' mistakes. `scalers` simulates
-autoscalers and Dynamo planners. `surroundings` answers the questions of the safety rules.
+`disruptions` are faults that last for hours, and `mishaps` are users' mistakes. `git_outage` runs the time
+without Git. `scalers` simulates autoscalers and Dynamo planners. `surroundings` answers the questions of the
+safety rules.
 """

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
-from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, _find_parent
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_parent
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools
 from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.onboarding.deploy.sync import SyncTool, build_sync_setup
@@ -92,7 +92,7 @@ class Repository:
             OwnerState.STOPPED,
             (),
             syncer=tools.syncers[name],
-            parent=_find_parent(name, tools),
+            parent=find_parent(name, tools),
             **fields,
         )
         plan = Retirer(self.files, PIPELINE, tools, read_record(self.files.base, "")).plan([stopped])
