@@ -2,6 +2,7 @@
 
 import base64
 import json
+import signal
 import ssl
 import subprocess
 import time
@@ -188,6 +189,16 @@ class Process:
     @property
     def has_ended(self) -> bool:
         return self._running is not None and self._running.poll() is not None
+
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Let its connections hang for the duration of the block."""
+        assert self._running is not None
+        self._running.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._running.send_signal(signal.SIGCONT)
 
     def end(self) -> None:
         """Kill the process. Tests need no clean shutdown."""

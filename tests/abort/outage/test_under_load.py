@@ -54,13 +54,13 @@ def stop_by_hand(team, due):
     run_printed(list_printed(team("abort", "chat").out), team.kubeconfig)
 
 
-@pytest.mark.parametrize("tool", ["direct", *TOOLS])
+@pytest.mark.parametrize("tool", ["direct", "hanging", *TOOLS])
 def test_errors_end_without_git_and_stay_away(start, tool):
-    team = start(tool)
+    team = start("direct" if tool == "hanging" else tool)
     team.commit(OLD)
     with team.service():
         clients = start_canary(team)
-        with team.gitea.stopped():
+        with team.gitea.process.frozen() if tool == "hanging" else team.gitea.stopped():
             team.is_failing = True
             due = await_notification(team)
             if team.tool:

@@ -13,4 +13,5 @@ FAULT_GROUPS = {
     "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,low-traffic",
     "holds": "closing-windows,freezes,timed-suspends",
     "nodes": "node-drains,queued-pods,node-autoscaler,unmatched-selector",
+    "git": "git-outage,bad-answers,failing-requests,lag,crash,pod-deaths,slow-load",
 }
