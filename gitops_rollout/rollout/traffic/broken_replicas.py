@@ -73,6 +73,8 @@ def _list_broken(inputs: PlanInput, builder: PlanBuilder) -> list[ObservedPod]:
         or not builder.rolling_back
         or not strategy_traits(inputs.kind).rolls_back_by_template
         or (name := _routed_name(inputs, builder)) not in (state.partition or ())
+        # A graph under `Whole` has no ordinals: its operator chooses the pods that it replaces.
+        or name not in inputs.kind.ordinal_scopes(state.accepted.controls)
         or state.candidate in inputs.observation.capacity_waits
     ):
         return []
