@@ -29,7 +29,7 @@ from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Display
 from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
 from gitops_rollout.rollout.phases.timing import _waking_deadline
 from gitops_rollout.rollout.state.facts import FactType
-from gitops_rollout.rollout.state.gate import COMPLETE, REPLICAS, is_cleanup
+from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
@@ -475,7 +475,10 @@ def _waiting_for_hold(report: WorkloadReport, until: str) -> Wait:
     """Describe a wait for a gate that a hold keeps closed. `until` is when the soak has ended as well."""
     hold = report.hold or Hold(HoldKind.OTHER, report.closed, until=report.gate_from)
     if hold.until is not None and until:
-        return Wait(f"{hold} (until {until})", SERVICE)
+        what = f"{hold} (until {until})"
+        if hold.kind is HoldKind.SYNC and (deadline_hint := _describe_deadline(report)):
+            what += f", then for gate {DRAINED}{deadline_hint}"
+        return Wait(what, SERVICE)
     remedy = hold.remedy if hold.kind in _HOLDS_WITH_SEPARATE_REMEDY else ""
     return Wait(hold.message, _HOLD_OWNERS.get(hold.kind, "its owner"), remedy)
 
@@ -513,10 +516,15 @@ def _waiting_for_gate(report: WorkloadReport, options: str) -> Wait:
         how = "meet the rule in the warning, or exempt the output branch from it"
         return Wait("the forge to allow the merge", "an administrator of the repository", how)
     approve = f"gitops-rollout gate approve {workload_ref(report.key)}{options}"
-    until = report.passes_at if _gate_passes_at_deadline(report) else None
-    deadline_hint = f" (it continues automatically at {format_timestamp(until)})" if until is not None else ""
     merge = f"merge {report.pull_request_url or report.gate_branch}"
-    return Wait(f"{what}{deadline_hint}", _REVIEWER, merge, approve)
+    return Wait(f"{what}{_describe_deadline(report)}", _REVIEWER, merge, approve)
+
+
+def _describe_deadline(report: WorkloadReport) -> str:
+    """Return a suffix with the time at which the gate passes without a merge; "" if it never does."""
+    if report.passes_at is None or not _gate_passes_at_deadline(report):
+        return ""
+    return f" (it continues automatically at {format_timestamp(report.passes_at)})"
 
 
 def _gate_passes_at_deadline(report: WorkloadReport) -> bool:

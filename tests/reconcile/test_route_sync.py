@@ -48,7 +48,9 @@ def test_gate_opens_two_minutes_after_the_last_traffic_has_left(halfway, move_tr
     workload = chat(report)
     assert (open_step(halfway), workload.hold.kind, report.wake_at) == ("", HoldKind.SYNC, until)
     route = f"the route without {workload.state.draining_revision}"
-    assert status_of(workload).waiting.what == f"{route} to take effect (until {format_timestamp(until)})"
+    waiting, _, deadline = status_of(workload).waiting.what.partition(", then for ")
+    assert waiting == f"{route} to take effect (until {format_timestamp(until)})"
+    assert bool(deadline) == workload.state.has_deadlines
     halfway.later(seconds=119)
     halfway.poll()
     assert open_step(halfway) == ""
@@ -76,6 +78,12 @@ def test_abort_keeps_its_deadline(halfway, seconds):
     assert "DRAIN_DEADLINE" in codes(halfway.poll())
 
 
+def test_abort_shows_its_deadline_during_the_wait(halfway):
+    deadline = format_timestamp(halfway.now + timedelta(minutes=10))
+    waiting = status_of(chat(abort(halfway))).waiting.what
+    assert waiting.endswith(f", then for gate drained (it continues automatically at {deadline})")
+
+
 def test_gate_that_an_earlier_release_opened_stays_open_and_valid(halfway, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(route_sync, "SYNC_TIME", timedelta())
@@ -88,8 +96,10 @@ def test_gate_that_an_earlier_release_opened_stays_open_and_valid(halfway, monke
     assert (partition(halfway), open_step(halfway)) == ("0", "complete")
 
 
-def test_clock_that_was_set_back_does_not_prolong_the_wait(halfway):
+def test_clock_that_was_set_back_only_restarts_the_wait(halfway):
     complete(halfway)
     halfway.later(hours=-1)
+    assert chat(halfway.poll()).hold.until == halfway.now + timedelta(minutes=2)
+    halfway.later(minutes=2)
     halfway.poll()
     assert open_step(halfway) == "drained"
