@@ -76,7 +76,8 @@ class ConfigWorld(World):
         for _ in range(12):
             if not self.gates(f"{name or self.workload.name}/"):
                 return
-            self.approve(name)
+            if self.wait_for_routes(*self.approve(name).workloads):
+                self.poll()
         raise AssertionError("the gates come to no end")
 
     def manifest(self, path, branch="main"):

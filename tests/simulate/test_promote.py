@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.rollout.state.facts import FactType
@@ -131,7 +132,9 @@ def check_promotion(simulation: Simulation, target: str, proof: str) -> None:
             assert not any(
                 "soaks for" in world.branch.info(ref).message for ref in new_gates(world, simulation)
             )
-        if report and report.gate_from and not world.services[0].has_pushes:
+        # A promotion skips soaks, but not the time that a route needs to take effect.
+        is_syncing = report and report.hold and report.hold.kind is HoldKind.SYNC
+        if report and report.gate_from and not is_syncing and not world.services[0].has_pushes:
             break
     state = world.snapshot.state
     assert [str(found) for found in world.violations if found.invariant.id not in APPROVAL_INVARIANTS] == []

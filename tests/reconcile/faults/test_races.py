@@ -20,8 +20,8 @@ def test_a_second_writer_at_any_moment_changes_nothing(world: World, scenario: s
     SCENARIOS[scenario](world)
     world.keep()
     count = count_moments(world)
+    other = world.replica()  # it copies the clock, which settling may advance
     expected = settled_refs(world)
-    other = world.replica()
     for at in select_moments(scenario, count):
         world.back()
         world.poll(around=Moments(other.poll, at))

@@ -296,6 +296,7 @@ def test_gateway_reaches_each_revision_on_the_port_of_its_proxy(world, strategy)
         assert {(pool.revision, pool.port) for pool in report.state.routed.pools} <= ports.items()
         if report.state.candidate:
             assert target(world) == (4190 if report.state.published.traffic_percent > 50 else 4180)
+        world.settle()  # the gate `drained` opens only after a wait
     assert ports[report.state.stable] == target(world) == 4190
 
 

@@ -5,6 +5,7 @@ A route that a user wrote is never modified.
 
 import pytest
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.cli.shell import run
@@ -159,6 +160,7 @@ def test_the_last_pool_is_removed_with_the_first_gate_after_detaching(attached: 
 def test_a_workload_without_a_route_is_unaffected(halfway: World) -> None:
     far = files_under(halfway, "rollouts/serving/far")
     halfway.poll(Command.ABORT)
+    halfway.settle()
     merge_steps(halfway, "drained", "complete")
     halfway.commit({"specs/rollout.yaml": None})
     halfway.settle()
@@ -196,7 +198,9 @@ def test_the_gate_of_a_step_is_gone_in_a_freeze_and_back_after_it(halfway: World
 def test_an_abort_does_not_wait_for_a_freeze(halfway: World, freeze: str) -> None:
     halfway.commit({"specs/freeze.yaml": freeze})
     halfway.settle()
-    halfway.poll(Command.ABORT)
+    (report,) = (each for each in halfway.poll(Command.ABORT).workloads if each.key.name == "chat")
+    assert (report.state.published.has_traffic, report.hold.kind) == (False, HoldKind.SYNC)
+    halfway.settle()
     merge_steps(halfway, "drained", "complete")
     assert "engine:2" not in halfway.read(f"{FOLDER}/capacity/modelserving.yaml")
 

@@ -88,7 +88,10 @@ class Fleet:
 
     def step(self, name, workload="chat"):
         """Merge the open gate. Return whether there was one."""
-        branch = self.poll(name, workload=workload).gate_branch
+        report = self.poll(name, workload=workload)
+        if self.world.wait_for_routes(report):
+            report = self.poll(name, workload=workload)
+        branch = report.gate_branch
         if branch:
             self.world.merge(branch)
             self.poll(name, workload=workload)
@@ -97,7 +100,9 @@ class Fleet:
     def finish(self, name):
         """Merge gates until none opens."""
         for _ in range(30):
-            if not (branch := self.poll(name).gate_branch or self.poll(name).gate_branch):
+            report = self.poll(name)
+            self.world.wait_for_routes(report)
+            if not (branch := report.gate_branch or self.poll(name).gate_branch):
                 return
             self.world.merge(branch)
         raise AssertionError("the gates come to no end")

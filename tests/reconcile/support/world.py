@@ -15,7 +15,7 @@ from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Setti
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.ports import Repository
-from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report
+from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport
 from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 
@@ -46,6 +46,7 @@ class World:
     cache: Path = field(init=False)
     pipeline: Pipeline = field(init=False)
     settings: Settings = field(init=False)
+    _kept_time: datetime = field(init=False, default=NOON)
 
     def __post_init__(self) -> None:
         self.cache = self.folder / "cache"
@@ -113,26 +114,30 @@ class World:
             report = self.poll()
             if not report.had_nothing_to_push:
                 continue
-            holds = (workload.hold for workload in report.workloads if workload.hold)
-            ends = [hold.until for hold in holds if hold.kind is HoldKind.SYNC]
-            if not ends:
-                return report
-            self.now = max(ends)
-            return self.settle()
+            return self.settle() if self.wait_for_routes(*report.workloads) else report
         raise AssertionError("the passes come to no end")
+
+    def wait_for_routes(self, *workloads: WorkloadReport) -> bool:
+        """Advance the clock until no gate `drained` waits for its route. Return whether one did."""
+        holds = (workload.hold for workload in workloads if workload.hold)
+        ends = [hold.until for hold in holds if hold.kind is HoldKind.SYNC]
+        self.now = max(ends, default=self.now)
+        return bool(ends)
 
     def later(self, **span: float) -> None:
         """Advance the clock."""
         self.now += timedelta(**span)
 
     def keep(self) -> None:
-        """Save the output and the cache, for `back` to restore."""
+        """Save the output, the cache and the time, for `back` to restore."""
+        self._kept_time = self.now
         for folder in (self.output, self.cache):
             if folder.exists():
                 shutil.copytree(folder, self._kept(folder))
 
     def back(self) -> None:
-        """Restore the output and the cache that `keep` saved, and delete a replica's cache."""
+        """Restore the output, the cache and the time that `keep` saved, and delete a replica's cache."""
+        self.now = self._kept_time
         for folder in (self.output, self.cache, self.folder / "other-cache"):
             shutil.rmtree(folder, ignore_errors=True)
             if self._kept(folder).exists():
