@@ -28,13 +28,16 @@ TAINT = {"key": "team", "value": "a", "effect": "NoSchedule"}
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_each_run_fits_the_stated_gpus_without_a_warning(user, kind):
+def test_each_run_fits_the_stated_gpus(user, kind):
     user.has({"specs/chat.yaml": yaml.dump(workload(kind, 7, containers=TWO_GPUS))})
     for spare, capacity in ((99, None), (0, NO_SURGE), (1, NO_SURGE), (5, {"maxSurge": 2})):
         (proposed,) = user.init(*ROUTE, "--spare-gpus", str(spare))["workloads"]
         assert (user.policy(proposed).get("capacity"), len(proposed["steps"])) == (capacity, 3)
         assert proposed["surgeGpus"] <= spare
-        assert "capacity" not in str(user("validate", "specs", "-o", "json").json["warnings"])
+        warnings = user("validate", "specs", "-o", "json").json["warnings"]
+        # Without a cluster the proof is Manual, which cannot see whether a limited surge finds room.
+        codes = [warning["code"] for warning in warnings if "capacity" in str(warning)]
+        assert codes == (["ROOM_UNSEEN"] if capacity else [])
 
 
 @pytest.mark.parametrize("kind", KINDS)

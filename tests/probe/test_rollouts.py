@@ -60,7 +60,9 @@ def _no_pauses(monkeypatch):
 
 def test_hung_and_bad_candidates_never_get_a_weight_and_a_good_one_does(canary):
     candidate = Engine(fault="silent")
-    start(canary, {"requests": "extra", "onFailure": "Rollback", "timeout": "2m"}, candidate)
+    # The candidate later gets a shorter context than stable, which would need a merge if it were undeclared.
+    check = {"requests": "extra", "onFailure": "Rollback", "timeout": "2m", "contextLength": 2048}
+    start(canary, check, candidate)
     engines, canary.engines = canary.engines, None
     canary.until("WaitingForCheck", merges=0)
 
