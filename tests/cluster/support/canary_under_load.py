@@ -72,10 +72,10 @@ def canary_under_load(server: ApiServer, folder: Path) -> Iterator[CanaryUnderLo
     policy["spec"]["gateway"] |= {"implementation": "traefik", "backend": "Service"}
     stage.team.commit({"rollout.yaml": yaml.safe_dump(policy)})
     with ExitStack() as stack:
-        port, event_loop = (
-            stack.enter_context(traefik.serve(folder, server)),
-            stack.enter_context(background_loop()),
-        )
+        # By default Traefik applies a route up to 2 s late. On the stage's clock, that outlasts a drain.
+        throttle = "--providers.providersThrottleDuration=10ms"
+        port = stack.enter_context(traefik.serve(folder, server, throttle))
+        event_loop = stack.enter_context(background_loop())
         create_gateway(server, traefik.CONTROLLER, stage.namespace, "inference-gateway", port=port)
         stage.ran_before("chat.yaml", "route.yaml")
         service = {
