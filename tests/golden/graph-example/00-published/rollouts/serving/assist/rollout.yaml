@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-e8a92b9e20
+fence: 1-b172ca8b05
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 1
   workload:
     kind: DynamoGraphDeployment
@@ -122,4 +122,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 54803e6c9cbd6d368f907fdbfd1246488e948444a1830642162e4d18a5e4eba3
+seal: 1ae6f6b8c207430636a05bd5a55873f0e423313e8fe07b19c8e109630e5cd493

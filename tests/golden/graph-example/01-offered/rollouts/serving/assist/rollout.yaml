@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-4213e452fe
+fence: 4-9c107aaaf8
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 4
   workload:
     kind: DynamoGraphDeployment
@@ -170,4 +170,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 758d36eb0cfdcbcce2627384c85dd2bb5e135b68453d6656f408e610712d4fb7
+seal: ac7e6f4abbbbf84ba9da2252c7d327c7147fb9698b743cc13e7557c8981da4d7

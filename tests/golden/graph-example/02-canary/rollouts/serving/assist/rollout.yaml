@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-16f61c8795
+fence: 6-70cf261a67
 approved:
   attempt: 1
-  base: 4-4213e452fe
+  base: 4-9c107aaaf8
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: e5e21aa5e96348b2c92e6cb4c2622fca
 state:
-  format: 6
+  format: 7
   seq: 6
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: b3ec50354bc8fe9d293a2857b55faea9541f6b76e942cc117957e383f7ccc39a
+seal: e86a62caabbc9e30c6ede231768051469de4b82f22d617693687a2aa5dcc470f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-2ad1e9e163
+fence: 8-8408cc6c8e
 approved:
   attempt: 1
-  base: 6-16f61c8795
+  base: 6-70cf261a67
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 0
   effect: 15b26197da83481ea78738d9976a7d8e
 state:
-  format: 6
+  format: 7
   seq: 8
   workload:
     kind: DynamoGraphDeployment
@@ -201,4 +201,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: cd7bebc0cb3884cc4f41e9c95d8f0de5e33ba632648086268148b43d45012091
+seal: b1440818498a3425b427d8d66bbbe21179257aca973227d3db4f0b1b69622976

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-8089486abe
+fence: 10-7ebc0e48af
 approved:
   attempt: 1
-  base: 8-2ad1e9e163
+  base: 8-8408cc6c8e
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 75971bd2afbd2e363ce4bf30fa5ea629
 state:
-  format: 6
+  format: 7
   seq: 10
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: b2664b7b25076835b46ea83781b023565065d3684300afa377a8534c3737ae58
+seal: 48a8c8cea8bdd9aec58278a095a92acbaf0c8898aa9dfd540350fbc1e355e30d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-d4e46476b7
+fence: 12-9f6315f457
 approved:
   attempt: 1
-  base: 10-8089486abe
+  base: 10-7ebc0e48af
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 073646475301a1e87ec05e1a18572269
 state:
-  format: 6
+  format: 7
   seq: 12
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 62f8b70affa48485201a64d73032da3e4f1b3be2abf31afb3b49ca1bcb24f63f
+seal: 2922bc8cd11688a9e7ba0d9f775379ba95723bba433f7f34df09301da797fb0f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-9a7466508e
+fence: 14-938552d54e
 approved:
   attempt: 1
-  base: 12-d4e46476b7
+  base: 12-9f6315f457
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: half
   effect: f7ff82487198522cf3a4fabe4a0122d0
 state:
-  format: 6
+  format: 7
   seq: 14
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 3216b315872c4b5a4975be9f70831d3842ecb94732d11f6c5491dd995a0fb33b
+seal: 4850577366f7f71f036b5a0212ec430ae86abfd5271eba316e82a5b4bfec8760

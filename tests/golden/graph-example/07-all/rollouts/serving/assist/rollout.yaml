@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-0e06bf94cb
+fence: 16-09801f00ec
 approved:
   attempt: 1
-  base: 14-9a7466508e
+  base: 14-938552d54e
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: f19522e2be56eb9a134ecd8195e62cb0
 state:
-  format: 6
+  format: 7
   seq: 16
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 73be309a7c8d47a89e6dd67f41ee1324f67d89a523a37bd18f3d7557b2dd0f9a
+seal: a062e7afd4ea27857b72adfa7024a9a7aa27ed78f21e1076958e9e6df077e829

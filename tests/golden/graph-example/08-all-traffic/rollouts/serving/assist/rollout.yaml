@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-61146fb2c5
+fence: 18-8a9d3dd684
 approved:
   attempt: 1
-  base: 16-0e06bf94cb
+  base: 16-09801f00ec
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: 839fb59e72b92acdf2f8756a2363e42e
 state:
-  format: 6
+  format: 7
   seq: 18
   workload:
     kind: DynamoGraphDeployment
@@ -200,4 +200,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 0ede24e98698a5d413f2826b1bf7b7c358f21ad82b5dc00cb6407e4a11132f00
+seal: 3a4ac4b5df0ad11e58a8f05b3bd4f251f6552ea0be147757050dbfd0add21d5a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-269a40750f
+fence: 20-063fcb4860
 approved:
   attempt: 1
-  base: 18-61146fb2c5
+  base: 18-8a9d3dd684
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,7 +18,7 @@ approved:
     step: all
   effect: cf931395427d7ba3e74f798a400f3ec3
 state:
-  format: 6
+  format: 7
   seq: 20
   workload:
     kind: DynamoGraphDeployment
@@ -187,8 +187,8 @@ state:
     stage: serving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
-    drain: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
+    drain: "2026-05-01T12:02:00Z"
     proven: "2026-05-01T12:00:00Z"
   adopted: null
   baselines: []
@@ -204,4 +204,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 35db447538e7afaac31219a135fa562fb3a3a100336f11e7919ad18b19088d4b
+seal: bee706a3846add3a8d30d8fa649a5b514384b722f7bf2bcbe5c21cf5cfa0e473

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-235def78ad
+fence: 22-6c750e0c24
 approved:
   attempt: 1
-  base: 20-269a40750f
+  base: 20-063fcb4860
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 6
+  format: 7
   seq: 22
   workload:
     kind: DynamoGraphDeployment
@@ -182,7 +182,7 @@ state:
     stage: serving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: "2026-05-01T12:00:00Z"
   adopted: null
@@ -199,4 +199,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 98f3603c4986c13590e0732449f08a8801602a36d78d554f47677d256d462cf8
+seal: 0f24cbf8ff7e4874fe1ac95db781cd60907c3d6c017a4138f398258fe37e5630

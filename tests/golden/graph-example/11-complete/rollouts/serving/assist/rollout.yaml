@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-b0af0eca28
+fence: 24-e61e4b8a05
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 24
   workload:
     kind: DynamoGraphDeployment
@@ -154,7 +154,7 @@ state:
     stage: serving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: null
   adopted: null
@@ -171,4 +171,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 01cfee039f7ae71b9c4aa57d65653f995ce07c6d495642745badc61d1649ea59
+seal: 52ee70419761e4ce6be64264f0a8de063be253c1baa87133083ff202b687af1d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-4947385392
+fence: 15-a97a30401b
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 15
   workload:
     kind: DynamoGraphDeployment
@@ -197,4 +197,40 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 8400b0c4d3011cf7f08215e0cfeaae6b91e17c5e3ed008b976162dcd3f9e1054
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    completed: false
+    reason: ""
+    revision: rcd8d612a14
+    values:
+    - digest: f671554837b152b6
+      field:
+      - Decode
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Frontend
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Prefill
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+seal: ddad96989d10372609c7af5476672e6e7b87e5360d420e7a1991c694bfbccbaa

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-405e3e93e3
+fence: 17-438c352dcc
 approved:
   attempt: 2
-  base: 15-4947385392
+  base: 15-a97a30401b
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
   allows: {}
   effect: 8a0628a7aa18d4caa4e2937716bbccd9
 state:
-  format: 6
+  format: 7
   seq: 17
   workload:
     kind: DynamoGraphDeployment
@@ -204,4 +204,40 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 631395b1f482218201c442f9a281a18099425e3350548f79f2bcf7278764d03a
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    completed: false
+    reason: ""
+    revision: rcd8d612a14
+    values:
+    - digest: f671554837b152b6
+      field:
+      - Decode
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Frontend
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Prefill
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+seal: cdd6d2dcfdc157ad658d4cb9b7066eaadff42922008fdbe14f8e853fd530a7fc

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-ddaa1e8c2d
+fence: 19-6425a547e7
 approved:
   attempt: 2
-  base: 17-405e3e93e3
+  base: 17-438c352dcc
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 6
+  format: 7
   seq: 19
   workload:
     kind: DynamoGraphDeployment
@@ -187,8 +187,8 @@ state:
     stage: serving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
-    drain: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
+    drain: "2026-05-01T12:02:00Z"
     proven: "2026-05-01T12:00:00Z"
   adopted: null
   baselines: []
@@ -204,4 +204,40 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: cb41b2baf70ca591a559e0db40743f109726d9e660f80c54b30b23f0185b06c1
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    completed: false
+    reason: ""
+    revision: rcd8d612a14
+    values:
+    - digest: f671554837b152b6
+      field:
+      - Decode
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Frontend
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Prefill
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+seal: 7539f1b4197da97ac4670a5bd91e2579db898c89478442d8ae04b029c94dd6a9

@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-05e361f040
+fence: 21-bf17b365a2
 approved:
   attempt: 2
-  base: 19-ddaa1e8c2d
+  base: 19-6425a547e7
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 6
+  format: 7
   seq: 21
   workload:
     kind: DynamoGraphDeployment
@@ -187,7 +187,7 @@ state:
     stage: leaving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: "2026-05-01T12:00:00Z"
   adopted: null
@@ -204,4 +204,40 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 62b4f573fe08990eeacef0603c9edab4e9ec9934022136030eb93d807d30e522
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    completed: false
+    reason: ""
+    revision: rcd8d612a14
+    values:
+    - digest: f671554837b152b6
+      field:
+      - Decode
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Frontend
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Prefill
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+seal: 5ba1a7d87f5038bb32e89bd180789cbe75f36bd5e59518d4966ec10d2a6d8f81

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-c6a0b959eb
+fence: 23-d8d1e6c8e1
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 23
   workload:
     kind: DynamoGraphDeployment
@@ -159,7 +159,7 @@ state:
     stage: serving
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: null
   adopted: null
@@ -175,4 +175,40 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: c2aefda4404d78ef4563da7f64c46a8fec40f8d08c856b5323d0daecebe09a34
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
+    completed: false
+    reason: ""
+    revision: rcd8d612a14
+    values:
+    - digest: f671554837b152b6
+      field:
+      - Decode
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Frontend
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+    - digest: f671554837b152b6
+      field:
+      - Prefill
+      - main
+      - component
+      - podTemplate
+      - spec
+      - containers
+      - image
+seal: 93834505597ff52a31c32b974feb4abc179d41ccb07d5e5d97c086fcfcc4ac72

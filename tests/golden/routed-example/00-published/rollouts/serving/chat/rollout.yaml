@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-127fa55d72
+fence: 1-a5f2dbb9eb
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 1
   workload:
     kind: ModelServing
@@ -143,4 +143,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: df23f70c1483ec95246bd4788587652ce26050d67ae0a0ccb7f776d3b2f5c2da
+seal: 81b361285e83d7110328d3762979d6079a62be8fd352271e76227c721bd3cb7a

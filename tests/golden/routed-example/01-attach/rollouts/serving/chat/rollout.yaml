@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-381f5e5263
+fence: 3-195478826c
 approved:
   attempt: 0
-  base: 1-127fa55d72
+  base: 1-a5f2dbb9eb
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 16c0e3f134407de8f48c06a27da0df78
 state:
-  format: 6
+  format: 7
   seq: 3
   workload:
     kind: ModelServing
@@ -199,4 +199,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 6808026a6037b4cb00da6c7e99a68b07771f2ef866919f51e8f88632eaa3213b
+seal: 225acc9c802a4b38bc86c147bdcbf5e9c667d0875dd3b2517d7a9eae892c6b10

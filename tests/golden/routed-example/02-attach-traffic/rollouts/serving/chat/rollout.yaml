@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-bbc01d8f78
+fence: 5-0dd3612f53
 approved:
   attempt: 0
-  base: 3-381f5e5263
+  base: 3-195478826c
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic
@@ -14,7 +14,7 @@ approved:
     route: chat-rollout
   effect: 49c6c49fa82562fe87124e8095708b64
 state:
-  format: 6
+  format: 7
   seq: 5
   workload:
     kind: ModelServing
@@ -199,4 +199,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 0b1617fba96c724d140bd6be7821f1bfe7aaa38681b2cf6b4c787cd76d349d32
+seal: 4b82a872b0af18787b134a1627d33bd2967d285590f33a91a48d1e394ec7547c

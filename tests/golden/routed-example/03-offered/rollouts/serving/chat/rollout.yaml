@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-093de5cb68
+fence: 6-ca19657e51
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 6
   workload:
     kind: ModelServing
@@ -193,4 +193,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 3a80027abecd74cdb1d60947a4c4f30a0536d453fda14736afdc8b7ef49dc921
+seal: 24c3a074c898892af7222093236927a72c622c76e818258a78f208b241f1b72b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-f626ff2be5
+fence: 8-5af5cbf823
 approved:
   attempt: 1
-  base: 6-093de5cb68
+  base: 6-ca19657e51
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: ed95000637aa320963d07dbc213ba774
 state:
-  format: 6
+  format: 7
   seq: 8
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 62ae0a7e2daa3689df73194ecbfa9c9266581941e8fa6d17c324f95542bdd3b1
+seal: 0a8dd8816f6ab81ee2ea532a6978fe53085c7a06e4286c6ea66a775234553b15

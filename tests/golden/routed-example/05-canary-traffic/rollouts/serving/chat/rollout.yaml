@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-a405ba99ec
+fence: 10-248a8e7b3e
 approved:
   attempt: 1
-  base: 8-f626ff2be5
+  base: 8-5af5cbf823
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 0
   effect: 53fc50e0fabb79abbb9bbb15888cfd8d
 state:
-  format: 6
+  format: 7
   seq: 10
   workload:
     kind: ModelServing
@@ -215,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 08ed77dd7cdb2214ac6f101642a5da289a0444d2b0c4244dcef8449f4a82ebba
+seal: adf3aec7e8322be728dc6b576926bf3d1d120eef69c631745336f9db98c1f5fe

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-e63d348ee0
+fence: 12-baf4a303f5
 approved:
   attempt: 1
-  base: 10-a405ba99ec
+  base: 10-248a8e7b3e
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -15,7 +15,7 @@ approved:
     weight: 10
   effect: 977e83256788fb2b3e8ec248e17181bf
 state:
-  format: 6
+  format: 7
   seq: 12
   workload:
     kind: ModelServing
@@ -215,4 +215,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c2d3618b7aa8c602f544bb02bc2def0ece51c47eca6c6da644fa0c63d2adab8e
+seal: d3b684b10f0d2ee53ac8a8b3f2dfc6567be3b69eb30a38cfbad6ef19a11fd817

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-708b076012
+fence: 14-0571fe2485
 approved:
   attempt: 1
-  base: 12-e63d348ee0
+  base: 12-baf4a303f5
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: c118419d2515bb579fe2a040a93da8dc
 state:
-  format: 6
+  format: 7
   seq: 14
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 537b1925bb9922ac7d80baeb739409ed201dfe5982e166ea0b4fce79a85c51bc
+seal: 8dc06ef1c4eb6c2d43f0b744ad3f947e370df7c40f6d910e955aa324808bb999

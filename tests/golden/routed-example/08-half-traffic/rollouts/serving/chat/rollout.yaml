@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-8340c9f8cc
+fence: 16-340fc97fd4
 approved:
   attempt: 1
-  base: 14-708b076012
+  base: 14-0571fe2485
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 50
   effect: 2be58958b12369efee3f75b6c061e4e0
 state:
-  format: 6
+  format: 7
   seq: 16
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 33b19a8c62a0ca12b10435b2b1ec7b67472ca705dc5659ab11facc417821b062
+seal: 45b43c9576265bae82bf1b73375d20c7475e44fa27d1564abe23c4a880ffe27a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-e410047dd5
+fence: 18-b134f7baaf
 approved:
   attempt: 1
-  base: 16-8340c9f8cc
+  base: 16-340fc97fd4
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: d7054d4b5c29115f7d4d6c67d66fcf19
 state:
-  format: 6
+  format: 7
   seq: 18
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 6909b6ba2124a99625c5e2af4984ec81b8c5cacf8b53df4edba6c1f7b69d10ab
+seal: bd8f2bede9efab3ed01e3cbcffa328fe94a252622139cee229b5114ae7800c2d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-f9755540ac
+fence: 20-544354106c
 approved:
   attempt: 1
-  base: 18-e410047dd5
+  base: 18-b134f7baaf
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -14,7 +14,7 @@ approved:
     weight: 100
   effect: b74409e2f270c3519c857a109c11d3c1
 state:
-  format: 6
+  format: 7
   seq: 20
   workload:
     kind: ModelServing
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 0aa794d3e71669e0491fcf8e88a4231b52f8d815d28234cd458cddbb9e93ec94
+seal: 8a3db6af52bac61051318c50c6bd239bc81d0133851809bd8c3e075dbc52f7e1

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-b8a91bbb51
+fence: 22-40c757be30
 approved:
   attempt: 1
-  base: 20-f9755540ac
+  base: 20-544354106c
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a304125fa722eb04286263ed6327be6f
 state:
-  format: 6
+  format: 7
   seq: 22
   workload:
     kind: ModelServing
@@ -197,7 +197,7 @@ state:
           request: 300s
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: "2026-05-01T12:00:00Z"
   adopted: null
@@ -214,4 +214,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 09be4a46cf5fe93eedfa613c89bcb9c34d6ec864a481d2d4f10bda23c31d3cd2
+seal: 190b02727bdf0968fa483dfe10fe8da0bfa58638dd9642bbdf08f18f70f7e4df

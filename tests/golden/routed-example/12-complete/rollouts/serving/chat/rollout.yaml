@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-4af7c2b26b
+fence: 24-945bf07137
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 24
   workload:
     kind: ModelServing
@@ -189,7 +189,7 @@ state:
           request: 300s
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: null
   adopted: null
@@ -206,4 +206,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 2a643cdf79e36ced84b9e818dcb5e255842d97151fe02f38841c8622f54c4751
+seal: 05de4af1b1ea4c6beda6f50ccfcc74c134c3ab69e57deeb910d43e85b771d76c

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-950a5ad110
+fence: 17-0aefc7455a
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 17
   workload:
     kind: ModelServing
@@ -211,4 +211,22 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: ddd0c7e63c7ef2eb27dd46d58ebd0584de02f02107beb247bab71a2581f8c1a5
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
+    completed: false
+    reason: ""
+    revision: r964c4a20c3
+    values:
+    - digest: c949296b4e519717
+      field:
+      - server
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: 22a0ad65d1e2dc1155ee535315bb5c8f5b5fd3cc81424d0d524d6a75270005d5

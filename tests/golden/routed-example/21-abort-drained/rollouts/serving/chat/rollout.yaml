@@ -3,17 +3,17 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-8ee5922ce0
+fence: 19-6e13fb1e99
 approved:
   attempt: 2
-  base: 17-950a5ad110
+  base: 17-0aefc7455a
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 6
+  format: 7
   seq: 19
   workload:
     kind: ModelServing
@@ -201,7 +201,7 @@ state:
           request: 300s
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: "2026-05-01T12:00:00Z"
   adopted: null
@@ -218,4 +218,22 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c178758a97159db3b4cc8325dc40cec44789936d01c773c922976dcb16a7aa6f
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
+    completed: false
+    reason: ""
+    revision: r964c4a20c3
+    values:
+    - digest: c949296b4e519717
+      field:
+      - server
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: a1e76bfbde4baeac962768e244fefc06330785fd1447a32832e3193f39e14076

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-6bdb43325e
+fence: 21-c9b031b1dc
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 21
   workload:
     kind: ModelServing
@@ -194,7 +194,7 @@ state:
           request: 300s
   routerPolicy: null
   since:
-    changed: "2026-05-01T12:00:00Z"
+    changed: "2026-05-01T12:02:00Z"
     drain: null
     proven: null
   adopted: null
@@ -210,4 +210,22 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c09d23c74b41ff0d2d1d9f2ad09edeaefc24dbd481f1a4907e8492c447671249
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
+    completed: false
+    reason: ""
+    revision: r964c4a20c3
+    values:
+    - digest: c949296b4e519717
+      field:
+      - server
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: eaf7544b2e72f4fb2d8a9c2dcc694d5a2b55c4bd0be4b6051dc0bdff10f40c4a

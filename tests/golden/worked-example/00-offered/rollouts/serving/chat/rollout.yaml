@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-3118bfd34b
+fence: 2-81f21b5e90
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 2
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1ed72ae8297596510bf603ff5d4cde6fbe65852dca482170428085c9644bb769
+seal: 372da4e3ea5ad05c1e0c72038ab63ca02d2fd30dc4a44d2259ae533634dac060

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-1e7a381800
+fence: 3-3344c63403
 approved:
   attempt: 1
-  base: 2-3118bfd34b
+  base: 2-81f21b5e90
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,7 +14,7 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 6
+  format: 7
   seq: 2
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1ed72ae8297596510bf603ff5d4cde6fbe65852dca482170428085c9644bb769
+seal: 372da4e3ea5ad05c1e0c72038ab63ca02d2fd30dc4a44d2259ae533634dac060

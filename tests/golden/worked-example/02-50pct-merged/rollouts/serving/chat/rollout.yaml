@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-3a47eae45f
+fence: 5-c9bda1ab42
 approved:
   attempt: 1
-  base: 4-cacb59980c
+  base: 4-aa780b6455
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 6
+  format: 7
   seq: 4
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d473fe3b4f42095d1fcf19b373c3920f0f0add0786dc9f8c0dcb77915b19d218
+seal: 6a6db625c82fbb977f2db98fbbc26daa3281e568db073e547b040dae226d090c

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-6d5345a0d3
+fence: 7-897a91ac73
 approved:
   attempt: 1
-  base: 6-b096a05d2f
+  base: 6-e4c28f3fc0
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 6
+  format: 7
   seq: 6
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 341bf436f747c3fbb913fda103734947cc25e59935b0934b6782f8de7f38eb8a
+seal: a063fd8fde7bc526cbb58098f426ca0744bf9a8823dcd9630f58f0032b2e9aa9

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-215f7e46e6
+fence: 8-db97e3c323
 approved:
   attempt: 1
-  base: 6-b096a05d2f
+  base: 6-e4c28f3fc0
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 6
+  format: 7
   seq: 8
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b719c83a9980b35a73a1415d7917fc08fa2387cc815144db6bc87111c7e97d15
+seal: 6b8c2ff6b36d3299600b224754a933704eb9c5bcb572b3e1fdba65667cec2e1f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-6d06627311
+fence: 10-5e81048b86
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 10
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1bf3bbfe205621abdbfbcdc2bd80feab91f93d055e3ab97c753a01593ba1e88d
+seal: f56114d0bdfa673e2e7111ee3856d96fe2a8675d7e04b21b564877ddf1ae0d6d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-6140ac4ff1
+fence: 7-ab7caf1c71
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,22 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 03362b9161a8fd423acc083d91bbc3f5a22962fd130751194a0e0b0843003a5a
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
+    completed: false
+    reason: ""
+    revision: r7ed98bca66
+    values:
+    - digest: c949296b4e519717
+      field:
+      - decode
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: 29e51cae3d1dfd56a35e669ae84a16f280c8787c7937f66907bf237fd13c0109

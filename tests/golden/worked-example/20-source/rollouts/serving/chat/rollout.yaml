@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-ffe49bb6ce
+fence: 7-251ffbefb6
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 00d49a47c1c377849ca59d288d016b90b0341b6756cb9454333a2a9a7c146063
+seal: a758f3e4493bf7f553e3434441abe43c7b89a059d96b74b155b99d49933e21ad

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-38ad50d43a
+fence: 9-91dfbf8261
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 9
   workload:
     kind: ModelServing
@@ -70,4 +70,22 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 76e6746252ffd856306be4b171ecc02d96abacbb4dfe27840b263b59966b3094
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
+    completed: false
+    reason: ""
+    revision: r7ed98bca66
+    values:
+    - digest: c949296b4e519717
+      field:
+      - decode
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: 268bbb1146b9a20cf909d551cd549e6bf4aad6ed0058c16c2343c67cf718e24d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-c6c09358a1
+fence: 9-aa7d8ee736
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 9
   workload:
     kind: ModelServing
@@ -65,4 +65,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 449fc371b10388242a3415754d8b54b969b83957570a11594e904ea6a21a7b8e
+seal: e1e9759b44cbf2b3bba5b07f1f86934808f8fd7b34dc7104859d024b5edbcb8a

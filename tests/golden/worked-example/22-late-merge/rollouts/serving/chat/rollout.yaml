@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-6da4a68e1a
+fence: 8-07dd8e9d3b
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 8
   workload:
     kind: ModelServing
@@ -66,4 +66,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 085ec656ebeadbdbb6c9bd52d9745be758c02f9aba6188190c3ffbb1a03b5a3d
+seal: ad8e731a815a5f8b529270df0681134d3b77e50c99413edefc0620d10694a2ba

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-6e5614f716
+fence: 7-0a0adf38f9
 approved:
   attempt: 1
-  base: 4-cacb59980c
+  base: 4-aa780b6455
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: c606b57c0ed8f7620fb835b78aa1732dc9626b1bdbeb39252fa2e6793f273f5a
+seal: 218cf1c07e27a35e8511e36e91afa5ed5928668ccc0dc32ce65ed4e32e62ea7b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-ce52f2a053
+fence: 7-a30d87e977
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -67,4 +67,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 6af8b2fdd276859b2f0b7c0d3325d1044fdc5df1f7b13de2a4b36f635679c305
+seal: d2025ccc141f9fa4eee614163c0bc2fe4d99dbb4f69583687df2bbac48003087

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-5b9a9675cd
+fence: 9-81a670de43
 approved:
   attempt: 2
-  base: 7-ce52f2a053
+  base: 7-a30d87e977
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 6
+  format: 7
   seq: 9
   workload:
     kind: ModelServing
@@ -75,4 +75,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 2f2267326348c80d98386375f728d51914e2c71dd2a9868df078e852aa3f6a10
+seal: b9d9639afa962180706e768995427ea93e00e320c27623145e4942533cac510d

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-9f728a9afd
+fence: 7-b4fbebff68
 approved:
   attempt: 1
-  base: 4-cacb59980c
+  base: 4-aa780b6455
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,7 +14,7 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -79,4 +79,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: dd1382d4a388f5ea65d90c787c1a620e01c3c2c4aaa06400c29bd8447341d33b
+seal: dcf77e5c489e548e0e07b44fe4f6338df1c9ccf34c9334f592453bd0f63eea75

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-355be7353f
+fence: 7-7e6801c68e
 approved:
   attempt: 1
-  base: 4-cacb59980c
+  base: 4-aa780b6455
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,7 +14,7 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -74,4 +74,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 3facce90f0bd4da8f077b50c071114bd5dc7cb117ef34a3e000da160186e4c0d
+seal: 7c83f335f1cd2e52fb5abf7ce529ee5f46130de58591af1cc7de81cab16904c4

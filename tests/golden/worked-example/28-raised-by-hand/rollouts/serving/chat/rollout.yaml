@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-d541887a5a
+fence: 7-f86c1d34bd
 approved: null
 state:
-  format: 6
+  format: 7
   seq: 7
   workload:
     kind: ModelServing
@@ -71,4 +71,22 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 1c149df58a756641cb23746e6aebc79b398d74ca718b25dee46de25e9a2bf6ad
+  vetoes:
+  - attempt: 1
+    by: ""
+    command: abort
+    commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
+    completed: false
+    reason: ""
+    revision: r7ed98bca66
+    values:
+    - digest: c949296b4e519717
+      field:
+      - decode
+      - main
+      - role
+      - entryTemplate
+      - spec
+      - containers
+      - image
+seal: 31294c578f0813c39a0521d04f1f11a64e7cfc23c8a5e84302f960ac8acd3474
