@@ -70,5 +70,10 @@ OPEN_FAULTS = {
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable and a neighbour": 100144,
     "stable's smaller pods wait for a node after a newer commit has stopped a larger one": 3000532,
     "a postponed revision in place keeps a protected replica after stable could not start": 3000698,
+    "two replicas in place stay idle at a header step while the next round stops a third": 3005214,
+    "a rollout waits behind the pending pod of a Whole graph whose larger worker fits no node": 3005428,
+    "a rollout in place waits for its turn behind a postponed neighbour": 3005682,
+    "a rollout waits behind the pending pod of a neighbour's stable": 3005732,
+    "a newer commit starts stable again after the candidate of a downtime has lost its room": 3005742,
 }
 """These still fail. `test_resizing.py` has further ones."""
