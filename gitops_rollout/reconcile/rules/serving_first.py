@@ -10,6 +10,7 @@ A ROOM hold keeps a gate closed. A CAPACITY hold withdraws a canary, or keeps it
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime
 
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -26,8 +27,14 @@ def protect_serving_pods(rivals: Sequence[Contender], now: datetime) -> _Holds:
     """Yield the holds among rollouts that need the same GPUs."""
     stopping = [rival for rival in rivals if rival.room.replaced and not _is_blocked(rival, rivals)]
     exposed = [rival for rival in rivals if _is_exposed(rival, now)]
-    yield from _hold_stops(rivals, stopping, now)
-    yield from _hold_starts(rivals, stopping, exposed, now)
+    starts = dict(_hold_starts(rivals, stopping, exposed, now))
+    # A start that is held adds no pods. If a stop waited for it, each would wait for the other.
+    after_holds = [
+        replace(rival, room=replace(rival.room, adds_pods=False)) if rival.key in starts else rival
+        for rival in rivals
+    ]
+    yield from _hold_stops(after_holds, stopping, now)
+    yield from starts.items()
     yield from _withdraw_canaries(rivals, stopping, exposed)
     yield from _withdraw_new_canaries(rivals, exposed, now)
 
@@ -52,7 +59,7 @@ def _hold_stops(rivals: Sequence[Contender], stopping: list[Contender], now: dat
             ahead += unseen
             if rival.room.needs_free_gpus:
                 ahead += [other for other in rivals if _claims_free_gpus(other, rival, now)]
-        if others := [other for other in ahead if other is not rival]:
+        if others := [other for other in ahead if other.key != rival.key]:
             yield rival.key, hold_behind(others, HoldKind.ROOM)
 
 

@@ -57,6 +57,7 @@ FOUND_FAULTS = {
     "the pending pods of stable used up maxUnavailable in a return in place": 3003202,
     "a verdict without an observation stopped a woken revision before stable had loaded": 3003571,
     "rounding between two sizes kept an abort from freeing enough GPUs for one replica of stable": 3003842,
+    "a stop that needs free GPUs and the start of a canary each waited for the other": 3005682,
 }
 
 OPEN_FAULTS = {
@@ -72,7 +73,6 @@ OPEN_FAULTS = {
     "a postponed revision in place keeps a protected replica after stable could not start": 3000698,
     "two replicas in place stay idle at a header step while the next round stops a third": 3005214,
     "a rollout waits behind the pending pod of a Whole graph whose larger worker fits no node": 3005428,
-    "a rollout in place waits for its turn behind a postponed neighbour": 3005682,
     "a rollout waits behind the pending pod of a neighbour's stable": 3005732,
     "a newer commit starts stable again after the candidate of a downtime has lost its room": 3005742,
 }
