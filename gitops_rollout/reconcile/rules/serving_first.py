@@ -28,9 +28,11 @@ def protect_serving_pods(rivals: Sequence[Contender], now: datetime) -> _Holds:
     stopping = [rival for rival in rivals if rival.room.replaced and not _is_blocked(rival, rivals)]
     exposed = [rival for rival in rivals if _is_exposed(rival, now)]
     starts = dict(_hold_starts(rivals, stopping, exposed, now))
-    # A start that is held adds no pods. If a stop waited for it, each would wait for the other.
+    # A canary that is held adds no pods. If a stop waited for it, each would wait for the other.
     after_holds = [
-        replace(rival, room=replace(rival.room, adds_pods=False)) if rival.key in starts else rival
+        replace(rival, room=replace(rival.room, adds_pods=False))
+        if rival.key in starts and rival.can_give_way
+        else rival
         for rival in rivals
     ]
     yield from _hold_stops(after_holds, stopping, now)

@@ -58,11 +58,12 @@ FOUND_FAULTS = {
     "a verdict without an observation stopped a woken revision before stable had loaded": 3003571,
     "rounding between two sizes kept an abort from freeing enough GPUs for one replica of stable": 3003842,
     "a stop that needs free GPUs and the start of a canary each waited for the other": 3005682,
+    "a stop did not wait for a neighbour's last round, which no hold delays": 3006068,
+    "an eviction during the drain of the last round started that drain again": 900755,
 }
 
 OPEN_FAULTS = {
     "the replica of a header step stays idle during the next round, which costs one more round": 900169,
-    "an eviction during the drain of the last round starts that drain again": 900755,
     "a replica in place stays idle at a header step while the window is closed": 900269,
     "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
     "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
@@ -75,5 +76,6 @@ OPEN_FAULTS = {
     "a rollout waits behind the pending pod of a Whole graph whose larger worker fits no node": 3005428,
     "a rollout waits behind the pending pod of a neighbour's stable": 3005732,
     "a newer commit starts stable again after the candidate of a downtime has lost its room": 3005742,
+    "another team takes the GPUs of smaller replicas before a withdrawn rollout restores stable": 3006019,
 }
 """These still fail. `test_resizing.py` has further ones."""
