@@ -1,4 +1,4 @@
-"""Tell on call how to make an emergency stop under Flux or Argo CD, and how to end it."""
+"""List the kubectl commands for an emergency stop under Flux or Argo CD, and for resuming the sync."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

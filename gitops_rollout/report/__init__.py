@@ -11,5 +11,6 @@ writes the service's log, and `failures` stores the last pass's failures in the 
 - Progress: `outline` has the steps, and `check_rows` the checks. `revision_rows` and `replica_counts` have
   each revision's pods and traffic. `pipeline_groups` finds a workload in the other pipelines.
 - Explanations: `room_wait` describes a wait for room, and `merge_reasons` lists the reasons for an extra
-  merge. `summaries` rewords a stored summary for display. `due_rollback` is one that Git does not take.
+  merge. `summaries` rewords a stored summary for display. `due_rollback` describes a rollback that
+  cannot be pushed.
 """

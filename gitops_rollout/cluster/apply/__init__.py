@@ -8,7 +8,7 @@ An inventory in the cluster lists the applied objects: `inventory` has its types
 storage format, and `inventory_reader` loads and migrates it. `ownership`, `field_conflicts`, `restriction`,
 `ordering` and `run_to_completion` hold the other rules. `followed_services` recognises the Services that
 count as traffic. `results` and `messages` report the outcome. `adoption` implements the `adopt` command, and
-`unfinished` diagnoses an incomplete apply. `emergency` applies a stop that Git lacks.
+`unfinished` diagnoses an incomplete apply. `emergency` applies an abort that cannot be pushed.
 
 The cluster is reached only through the `Applier` protocol in `port`. `inventory`, `inventory_config_maps`,
 `ownership`, `prune_rules`, `ordering`, `run_to_completion`, `results` and `messages` do no I/O.

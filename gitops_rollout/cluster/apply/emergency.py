@@ -44,6 +44,6 @@ def apply_stop(
 
 
 def set_marks(cluster: Applier, marks: Iterable[tuple[Object, str]]) -> None:
-    """Give live objects their marks, and change nothing else. Raises ClusterUnavailable."""
+    """Set the emergency-stop annotation on live objects, and nothing else. Raises ClusterUnavailable."""
     for live, mark in marks:
         cluster.annotate(text(live.get("apiVersion")), live, {MARK: mark})

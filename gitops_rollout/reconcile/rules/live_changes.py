@@ -110,7 +110,7 @@ def _why_traffic_stays(watch: Watch, state: State) -> str:
 
 
 def _why_pods_go(kind: Kind, state: State, stable: Iterable["_Object"]) -> str:
-    """The controller goes on with a step that it has got. Only a commit could take that back."""
+    """Return an obstacle if the live partition is 0: the controller will replace all pods of stable."""
     if state.graphs or state.candidate is None:
         return ""
     kind = kind.under(state.strategy)
@@ -144,7 +144,7 @@ class _Object:
         return is_published_workload(self.known)
 
     def is_ahead(self, seq: int) -> bool:
-        """A merge that nobody has seen may have changed the replicas, which the observation shows anyway."""
+        """Return whether the live object is from a later commit. One unseen merge may resize a workload."""
         return (change_number_of(self.live) or 0) > seq + self.is_workload
 
     def reroute(self, stop: EmergencyStop) -> LiveChange | None:

@@ -105,7 +105,7 @@ class SimulatedService:
     has_cache: bool = False
     """Whether a pass has finished since the process started."""
     outage: Outage | None = None
-    """What it has found while Git was down. It keeps that until a pass has pushed."""
+    """The verdicts and soak times from an outage of Git, kept until a pass has recorded them."""
 
     def __post_init__(self) -> None:
         self.push_queue = DeferredPushRepository.view_of(self.branch)
