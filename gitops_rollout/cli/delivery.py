@@ -72,8 +72,6 @@ _POLL_SECONDS = 2.0
 _APPLY_TRIES = 3
 _PASS_SECONDS = 10
 """The time that a service gets for the pass that begins a recorded abort."""
-_OUTAGE_SECONDS = 10
-"""How long an abort waits for a server that the service has found unavailable."""
 _MAX_ABORT_DELAY = 60
 """The most seconds that a recorded abort waits, however rarely the service polls."""
 
@@ -144,7 +142,7 @@ class Delivery:
         self.cache.is_urgent = True
         try:
             if has_outage(self.target.selected_pipeline.settings, self.pipeline):
-                self.cache.run(lambda runner: runner.check_output(_OUTAGE_SECONDS))
+                self.cache.run(lambda runner: runner.check_output())
             return self._publish_or_send(command)
         except (*OUTPUT_ERRORS, *FORGE_ERRORS) as error:
             if stopped := stop_without_git(self.cache, key, command, error):

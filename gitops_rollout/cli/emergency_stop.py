@@ -24,10 +24,16 @@ def stop_without_git(
     if report is None or due is None:
         return None
     name = workload_ref(key)
-    if due.is_applied:
+    is_stopped = due.is_applied and not due.weight
+    if is_stopped:
         message = f"Stopped {name} in the cluster. The first pass that can push records the abort"
+    elif due.is_applied:
+        message = (
+            f"The abort of {name} has begun in the cluster, but the candidate still has {due.weight}% of the "
+            "traffic. Run this command again when stable has grown, or add --force"
+        )
     elif due.steps:
         message = f"{name} is not aborted, because Git is unavailable. Run the commands below, in their order"
     else:
         message = f"{name} is not aborted, because Git is unavailable. {due.advice}"
-    return CommandResult(due.is_applied, message, key=key), report
+    return CommandResult(is_stopped, message, key=key), report

@@ -120,7 +120,7 @@ class PipelineRunner(OutageWatcher):
             report = self._sync_gate_groups(report)
         return report and self._with_cluster_failures(report)
 
-    def check_output(self, seconds: float) -> None:
+    def check_output(self, seconds: float = 10) -> None:
         """Raise the error of the output's server, unless it answers within this time."""
         with limit_timeouts(seconds):
             self.output.refs(self._output_ref)

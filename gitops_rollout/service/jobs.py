@@ -50,8 +50,6 @@ if TYPE_CHECKING:
     from gitops_rollout.service.notifications.notifier import DeliveryRecord
 
 log = logging.getLogger("gitops_rollout")
-_ANSWER_SECONDS = 10
-"""How long an urgent pass waits for the output's server before it watches the rollouts without it."""
 
 
 def shard_key(pipeline: Pipeline) -> str:
@@ -247,7 +245,7 @@ class ServiceJobs:
             ):
                 runner.clock, runner.outage_log = partial(datetime.now, UTC), self._outage_log(pipeline)
                 try:
-                    runner.check_output(_ANSWER_SECONDS)
+                    runner.check_output()
                     self._record_urgent_pass(pipeline, runner.run_urgent_pass(datetime.now(UTC), {}, turn))
                 except OUTPUT_ERRORS as error:
                     # The long pass may be waiting for the same server.

@@ -40,8 +40,6 @@ _POLL_SECONDS = 2.0
 """Seconds between two polls. While nothing changes, a poll costs one request to each repository."""
 _RECHECK_SECONDS = 10.0
 """Pods and failures change without a commit, so `status --watch` reads everything at this interval."""
-_OUTAGE_SECONDS = 10
-"""How long to wait for a server that the last pass has found unavailable."""
 OptionalWorkload = Annotated[
     str | None,
     typer.Argument(help="Show this workload in detail: chat, ms/chat or a generated object's name"),
@@ -139,7 +137,7 @@ def _read_pass(runner: PipelineRunner, key: WorkloadKey | None, now: datetime) -
     is_failing = has_outage(runner.settings, runner.pipeline)
     try:
         if is_failing:
-            runner.check_output(_OUTAGE_SECONDS)
+            runner.check_output()
         report = runner.status(now) if key is None else runner.workload_status(now, key)
     except OUTPUT_ERRORS as error:
         if (watched := runner.watched_status(error, now)) is None:

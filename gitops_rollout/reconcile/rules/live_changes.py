@@ -92,8 +92,10 @@ def find_live_changes(watch: Watch, services: Versions, read_live: Callable[[Obj
         changes = [*moves, *changes]
         weight = planned if moves else weight
     is_marked = any(mark.rejects and is_pending(mark, watch.published.file.state) for mark in watch.marks)
-    due = (change for change in changes if change and not (is_marked and change.effect is Effect.MARK))
-    return LiveChanges(changes=tuple(due), weight=weight, obstacle=obstacle)
+    due = tuple(change for change in changes if change and not (is_marked and change.effect is Effect.MARK))
+    if not (stable or due or is_marked or obstacle):  # nothing would record the stop
+        obstacle = "the object of stable cannot be read in the cluster"
+    return LiveChanges(changes=due, weight=weight, obstacle=obstacle)
 
 
 def _why_traffic_stays(watch: Watch, state: State) -> str:

@@ -77,6 +77,18 @@ def test_forced_abort_works_before_any_pass_has_failed(new_canary, route, applie
     assert "emergency stop: it's 100% $(wrong)" in canary.history()
 
 
+def test_abort_fails_while_the_candidate_keeps_traffic(new_canary):
+    canary = new_canary("HTTPRoute", applies=True).start()
+    with canary.without_git():
+        ran = canary.stage.typed("abort", "chat")
+        assert (ran.code, canary.share(), "still has 33%" in ran.err) == (1, 33, True), ran.err
+        for _ in range(3):
+            canary.failing_pass()
+        ran = canary.stage.typed("abort", "chat")
+        assert (ran.code, canary.share(), "Stopped" in ran.out) == (0, 0, True), ran.out + ran.err
+    finish(canary, "Aborted")
+
+
 @pytest.mark.parametrize("fault", ["refusing_pushes", "on_full_disk"])
 def test_traffic_returns_while_only_writing_fails(new_canary, fault):
     canary = new_canary("HTTPRoute", applies=True).start()
