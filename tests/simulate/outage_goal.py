@@ -302,7 +302,7 @@ def judge(member, fleet, outcome):
     outcome.totals["workloads updated"] += member.is_updated
     # Under `parking`, Kthena may never have recorded stable's revision. The status names the remedy.
     is_held = world.faults or observe_world(world).stable_history_lost or _is_refused(world.written_policy)
-    is_held = is_held or _would_overload_small_pods(member)
+    is_held = is_held or _would_overload_small_pods(member) or _asks_for_aborted_revision(member)
     stranded = [] if fleet.violations else _list_stranded(fleet)
     if member in stranded:
         failures.append("capacity stays missing, and only a person's abort would restore it")
@@ -317,6 +317,17 @@ def judge(member, fleet, outcome):
 def _is_refused(policy):
     """Return whether it routes autoscaled steps without a cluster, so that its first gate never opens."""
     return policy.proof == "Manual" and policy.replicas_from == "Cluster" and policy.gateway is not None
+
+
+def _asks_for_aborted_revision(member):
+    """Return whether the source is back at a revision that a person has aborted, and nobody has retried."""
+    aborted = {
+        snapshot.state.rejected.revision
+        for snapshot in member.snapshots
+        if snapshot.state.rejected and not snapshot.state.rejected.unhealthy
+    }
+    state = member.world.snapshot.state
+    return member.is_aborted and state.candidate is None and state.offered in aborted
 
 
 def _would_overload_small_pods(member):

@@ -145,9 +145,13 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
 
 
 def _is_synced(snapshot: WorldSnapshot) -> bool:
-    """Return whether the cluster has the published workload, its route and the route's pools."""
+    """Return whether the cluster has the published workload, its route and the route's other objects."""
     head = snapshot.head
-    has_pools = head is not None and all(key in snapshot.live for key in head.pools if key in head.traffic)
+    has_pools = head is not None and all(
+        key in snapshot.live and snapshot.live[key].seq == manifest.seq
+        for key, manifest in head.traffic.items()
+        if key in head.pools or manifest.seq is not None
+    )
     return has_pools and snapshot.is_workload_applied and snapshot.is_route_applied
 
 
