@@ -18,7 +18,7 @@ from gitops_rollout.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.shortfall import judge_shortfall
-from gitops_rollout.simulate.source import AFTER, THIRD
+from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from tests.drawn import LONG, SEED
 from tests.simulate import outage_goal
 from tests.simulate.outage_goal import FIRST_MIXED_SEED, FIRST_WIDE_SEED, run_seed
@@ -449,6 +449,51 @@ def test_traffic_follows_each_round_of_a_step_in_place(steps):
     assert (fleet.violations, member.is_updated, member.world.meter.lowest) == ([], True, 0.75)
     assert sum(snapshot.description.startswith("merges") for snapshot in member.snapshots) == len(steps)
     assert (fleet.now - started - 4 * LOAD_TIME) // HOUR == len(steps), "each step soaks once"
+
+
+@pytest.mark.parametrize("gate", ["Merge", "Automatic"])
+@pytest.mark.parametrize("strategy", ["InPlace", "Parallel"])
+def test_replica_of_a_header_step_serves_during_the_next_round(strategy, gate):
+    steps = [{"replicas": 1, "traffic": {"header": True}}, "100%"]
+    route = yaml.safe_load(ROUTED)["spec"]
+    policy = {"proof": "Cluster", "steps": steps, "gate": gate, "gateway": route["gateway"]}
+    if strategy == "Parallel":
+        policy |= {"strategy": strategy, "renames": "Accepted"}
+        policy["capacity"] = {"maxSurge": 0, "maxUnavailable": 1}
+    else:
+        policy["adopt"] = route["adopt"]
+    fleet = Fleet([build_source("chat", "serving", 4, policy)], GpuPool(0))
+    (member,) = fleet.members
+
+    def is_loading_second():
+        snapshot = member.world.snapshot
+        return snapshot.state.candidate and snapshot.count(snapshot.state.candidate).existing == 2
+
+    fleet.run(hours=6, until=is_loading_second)
+    fleet.run(hours=0.1)
+    assert (is_loading_second(), member.world.meter.capacity) == (True, 0.75)
+    fleet.run(hours=12)
+    assert (fleet.violations, member.is_updated) == ([], True)
+
+
+@pytest.mark.parametrize("spare_gpus", [0, 2])
+def test_failing_revision_that_woke_from_zero_serves_until_stable_has_loaded(spare_gpus):
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "gate": "Automatic"}
+    policy |= {"soak": "10m", "checks": [{"name": "errors", "query": "errors{{pods}}", "max": 1}]}
+    policy["checks"][0]["onFailure"] = "Rollback"
+    fleet = Fleet([build_source("chat", "serving", 2, policy)], GpuPool(spare_gpus))
+    (member,) = fleet.members
+    world = member.world
+    world.source_state = world.source.state(BEFORE, 0)
+    fleet.run(hours=1)
+    world.faults = Faults(failing_requests=1)
+    world.source_state = world.source.state(AFTER)
+    world.step("source", "scales up")
+    member.wake()
+    fleet.run(hours=4)
+    serves = [any(pod.ready for pod in snapshot.pods) for snapshot in member.snapshots]
+    rejected_at = next(index for index, each in enumerate(member.snapshots) if each.state.rejected)
+    assert (all(serves[rejected_at:]), world.snapshot.state.candidate, fleet.violations) == (True, None, [])
 
 
 def test_a_freeze_stops_a_step_in_place_between_its_rounds():

@@ -55,7 +55,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.candidate_size import describe_candidate_size, describe_size_at
 from gitops_rollout.rollout.strategies.parallel import sizing
-from gitops_rollout.rollout.strategies.parallel.next_gate import weight_during_round
+from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.route_kinds import published_share, route_of
@@ -173,11 +173,10 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
         at_once = describe_size_at(context.kind, context.state, gate.counts, gate.partition)
         limit = "capacity" if gate.goal is None else "maxUnavailable"
         on_merge += f": first {at_once}, then the rest as `{limit}` allows, without another gate"
-    if strategy_traits(context.kind).object_per_revision:
-        weight = weight_during_round(context.kind, context.history, context.state, gate)
-        if weight > context.state.published.traffic_percent:
-            share = service_route.share_at_weight(context.state, weight)
-            on_merge += f"; its ready replicas get {share}% of traffic at once, while the new ones load"
+    weight = strategy_of(context.kind).weight_during(context.kind, context.history, context.state, gate)
+    if weight > context.state.published.traffic_percent:
+        share = service_route.share_at_weight(context.state, weight)
+        on_merge += f"; its ready replicas get {share}% of traffic at once, while the new ones load"
     if service_route.selects_candidate(context.state):
         grown = service_route.grow_candidate(context, gate, _approved_partition(context, gate))
         on_merge += (

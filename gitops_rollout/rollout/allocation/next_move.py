@@ -106,7 +106,7 @@ def grow_to(now: Allocation, goal: Goal) -> Move:
         stable = dict.fromkeys(now.stable.published, 0)
     elif now.route.division is Division.NONE:
         stable = limits.unrouted_stable(now, goal.replicas) | stable
-    elif weight:
+    elif weight or now.route.has_header:
         weight = max(weight, min(goal.weight, limits.even_share(now, stable)))
     return Move.of(now, Action.GROW_CANDIDATE, weight=weight, stable=stable, candidate=goal.replicas)
 

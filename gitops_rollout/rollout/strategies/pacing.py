@@ -20,7 +20,7 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.partition_math import lowest_partition
+from gitops_rollout.rollout.state.partition_math import ReplicaBounds, lowest_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.live_ordinals import first_candidates
@@ -45,6 +45,18 @@ def limit_to_round(kind: Kind, state: State, gate: Gate) -> Gate:
             kept = min(before[name], gate.counts[name]) - scope.max_unavailable
             partition[name] = max(partition[name], kept)
     return gate if partition == gate.partition else replace(gate, partition=partition, goal=gate.partition)
+
+
+def continue_after_takeover(kind: Kind, state: State, gate: Gate, bounds: ReplicaBounds) -> Gate:
+    """Make the takeover of a former candidate's replicas the first round of its step.
+
+    Otherwise no step would be reached, and those replicas would get no traffic during the next round.
+    """
+    if state.phase is not RolloutPhase.REPLACING or not state.has_route or not gate.partition:
+        return gate
+    goal = gates.step_partitions(kind, state, bounds).get(gate.step, gate.partition)
+    goal = lowest_partition(gate.partition, bounds.clamp(goal))
+    return replace(gate, goal=goal) if goal != gate.partition and _has_paced_rounds(kind, state) else gate
 
 
 def is_later_round(state: State, gate: Gate) -> bool:
@@ -116,11 +128,13 @@ def _find_reached(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
 
 
 def _can_pace(kind: Kind, state: State) -> bool:
+    return state.phase in (RolloutPhase.OFFERED, RolloutPhase.ROLLING_OUT) and _has_paced_rounds(kind, state)
+
+
+def _has_paced_rounds(kind: Kind, state: State) -> bool:
     if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < _PACED_FORMAT:
         return False
-    if state.phase not in (RolloutPhase.OFFERED, RolloutPhase.ROLLING_OUT) or gates.targets_former_stable(
-        state
-    ):
+    if gates.targets_former_stable(state):
         return False
     if not kind.splits or not strategy_traits(kind).rolls_back_by_template or state.runs_without_stable:
         return False

@@ -13,10 +13,10 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
-from gitops_rollout.api.policy.policy import Step
+from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state.external_checks import needs_header
+from gitops_rollout.rollout.state.external_checks import checks_blocking_weight, needs_header
 from gitops_rollout.rollout.state.gate import (
     ATTACH,
     DETACH,
@@ -28,6 +28,7 @@ from gitops_rollout.rollout.state.gate import (
     Gate,
     build_approval_gate,
     current_step,
+    rollout_steps,
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, is_lower, lowest_partition
@@ -115,6 +116,27 @@ def traffic_gate(kind: Kind, history: History, state: State, step: Step, allowed
     return (
         None if target == Traffic(header, weight) else _build_traffic_gate(kind, history, state, step, target)
     )
+
+
+def step_with_early_traffic(kind: Kind, state: State, gate: Gate) -> Step | None:
+    """Return the step of a gate that adds replicas, if the ready ones may get its traffic meanwhile.
+
+    The route to them must be known to work: it has weight, or the cluster has proven its header rule.
+    """
+    published = state.published
+    is_proven = published.header and state.accepted.parsed_policy.proof is Proof.CLUSTER
+    step = next((step for step in rollout_steps(kind, state) if step.name == gate.step), None)
+    if step is None or not (published.weight or is_proven) or checks_blocking_weight(state, step.name):
+        return None
+    return step
+
+
+def keeps_header(kind: Kind, state: State) -> bool:
+    """Return whether the header rule is published, and the published step still uses it."""
+    step = current_step(kind, state)
+    if not state.published.header or step is None or step.traffic is None:
+        return False
+    return step.traffic.header or needs_header(state, step.name)
 
 
 def _build_traffic_gate(kind: Kind, history: History, state: State, step: Step, traffic: Traffic) -> Gate:

@@ -37,6 +37,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
 from gitops_rollout.rollout.strategies.graphs import replicas_of
 from gitops_rollout.rollout.strategies.own_sizes import controls_of
+from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.simulate.cluster.controller_counts import list_planners, list_scalable, read_applied
 from gitops_rollout.simulate.cluster.gateway import ROUTE, shares_by_revision
@@ -133,20 +134,30 @@ def workload_and_route_change_separately(change: CommitChange) -> str:
 
 
 def _evens_out_round(change: CommitChange) -> bool:
-    """Return whether a round without surge raises the weight, up to the share of the serving replicas."""
+    """Return whether a round without surge raises the weight, up to the share of the serving replicas.
+
+    The route to them must be in use already, by weight or by header.
+    """
     if change.states is None:
         return False
     old, new = change.states
     weight = new.published.weight or 0
     step = current_step(change.kind, new)
-    if not new.accepted.parsed_policy.capacity.forbids_surge or step is None or step.traffic is None:
+    if step is None or step.traffic is None or not (old.published.weight or old.published.header):
         return False
     if (
-        not 0
-        < (old.published.weight or 0)
+        not (old.published.weight or 0)
         < weight
         <= (100 if step.traffic.weight is None else step.traffic.weight)
     ):
+        return False
+    if not strategy_traits(change.kind).object_per_revision:
+        counts = change.kind.counts(old.accepted.controls)
+        return not old.published.weight and all(
+            weight * counts[name] <= 100 * (counts[name] - kept)
+            for name, kept in (old.partition or {}).items()
+        )
+    if not new.accepted.parsed_policy.capacity.forbids_surge:
         return False
     serving = replicas_of(old, old.candidate)
     kept = replicas_of(new, new.stable)
@@ -272,7 +283,7 @@ def share_rises_by_merge(change: CommitChange) -> str:
     # The candidate was promoted, so the shares before and after are not comparable.
     if old.stable != new.stable:
         return ""
-    if change.before.has_merged_gate and _is_approved_round(change, old, new) and _evens_out_round(change):
+    if change.before.has_merged_gate and _is_step_merged(change, old, new) and _evens_out_round(change):
         return ""
     before, after = old.published, new.published
     rises = (after.weight or 0) > (before.weight or 0) or bool(after.header) > bool(before.header)
@@ -304,9 +315,12 @@ def _replaces_dead_stable(change: CommitChange) -> bool:
 
 def _is_approved_round(change: CommitChange, old: State, new: State) -> bool:
     """Return whether the published step was merged earlier, when `maxSurge` let only a part of it start."""
+    return new.accepted.parsed_policy.capacity.max_surge is not None and _is_step_merged(change, old, new)
+
+
+def _is_step_merged(change: CommitChange, old: State, new: State) -> bool:
     file = change.before.folder.file
-    is_limited = new.accepted.parsed_policy.capacity.max_surge is not None
-    return is_limited and file is not None and new.published.step in merged_steps(old, file.approved)
+    return file is not None and new.published.step in merged_steps(old, file.approved)
 
 
 def uses_cluster_proof(state: State) -> bool:

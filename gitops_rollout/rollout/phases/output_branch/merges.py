@@ -14,7 +14,6 @@ from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation.publish import (
     publish_traffic,
-    publish_weight,
     with_diversion,
     without_diversion,
 )
@@ -34,7 +33,7 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import own_sizes, pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds, step_reached
 from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, routing
+from gitops_rollout.rollout.traffic import draining, pool_lifecycle, rounds, route_gates, routing
 from gitops_rollout.rollout.traffic.own_routes import find_route_hold
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 
@@ -314,7 +313,8 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     )
     weight = strategy.weight_during(inputs.kind, builder.history, state, gate)
     if weight > (state.published.weight or 0):
-        return publish_weight(builder, weight).with_published(step=gate.step)
+        builder = builder.with_published(step=gate.step)
+        return publish_traffic(builder, weight, header=route_gates.keeps_header(inputs.kind, builder.state))
     if pacing.is_later_round(state, gate) or (not strategy.one_object and state.published.step == gate.step):
         return builder  # a further round of a step whose traffic has begun to move
     bounds = replica_bounds(inputs.kind, builder.history, state)

@@ -23,6 +23,7 @@ from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 from gitops_rollout.rollout.strategies.ordinals import partition, scaling
 from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
+from gitops_rollout.rollout.traffic import route_gates, routing
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +48,9 @@ class Ordinals:
 
     def step_due(self, kind: Kind, history: History, state: State, land: ReplicaBounds) -> Gate | None:
         gate = OrdinalGates(kind, history, state, land).next_gate()
-        return gate if gate is None or gate.step == DRAINED else pacing.limit_to_round(kind, state, gate)
+        if gate is None or gate.step == DRAINED:
+            return gate
+        return pacing.continue_after_takeover(kind, state, pacing.limit_to_round(kind, state, gate), land)
 
     def gates_after(self, kind: Kind, history: History, state: State, first: Gate) -> list[Gate]:
         gates = OrdinalGates(kind, history, state, replica_bounds(kind, history, state))
@@ -56,8 +59,12 @@ class Ordinals:
     def step_taken(self, _inputs: PlanInput, builder: PlanBuilder, _partition: Thresholds) -> PlanBuilder:
         return builder
 
-    def weight_during(self, _kind: Kind, _history: History, state: State, _gate: Gate) -> int:
-        return state.published.weight or 0
+    def weight_during(self, kind: Kind, history: History, state: State, gate: Gate) -> int:
+        """Put the replicas of a header step to work, since the next round stops more of stable's."""
+        step = route_gates.step_with_early_traffic(kind, state, gate)
+        if state.published.weight or step is None or step.traffic is None or state.candidate != gate.revision:
+            return state.published.weight or 0
+        return routing.limit_traffic(kind, history, state, step.traffic).weight or 0
 
     def has_to_leave(self, _state: State, land: ReplicaBounds) -> bool:
         return land.is_scaled_to_zero

@@ -19,7 +19,6 @@ from gitops_rollout.rollout.allocation.describe import describe, divided_size, t
 from gitops_rollout.rollout.allocation.model import Action, Allocation, Direction, Goal, Move
 from gitops_rollout.rollout.allocation.next_move import grow_to, next_move
 from gitops_rollout.rollout.allocation.publish import with_confirmed_split
-from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,
     DRAINED,
@@ -27,7 +26,6 @@ from gitops_rollout.rollout.state.gate import (
     build_approval_gate,
     build_step_gate,
     remaining_stages,
-    rollout_steps,
 )
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, lowest_partition
@@ -127,8 +125,8 @@ def step_move(kind: Kind, history: History, state: State, partition: Thresholds,
 def weight_during_round(kind: Kind, history: History, state: State, gate: Gate) -> int:
     """Return the candidate's weight in the route while the replicas of a step's gate load."""
     weight = state.published.weight or 0
-    step = next((step for step in rollout_steps(kind, state) if step.name == gate.step), None)
-    if not weight or step is None or checks_blocking_weight(state, step.name):
+    step = route_gates.step_with_early_traffic(kind, state, gate)
+    if step is None:
         return weight
     return step_move(kind, history, state, gate.partition or {}, step_weight(step)).weight
 
