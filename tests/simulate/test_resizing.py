@@ -170,9 +170,33 @@ def test_rounds_behind_a_service_overload_no_small_pod():
     assert not run_seed(1_000_089).failures
 
 
-@pytest.mark.xfail(strict=True, reason="stable's pod stops before the node for its successor has come")
-def test_larger_replica_in_place_waits_for_its_node_with_full_capacity():
-    assert not run_seed(2_000_689).failures
+def test_larger_replica_in_place_stops_no_pod_until_it_has_a_node():
+    source = build_source("chat", "serving", 2, {"proof": "Cluster"}, gpus=(1, 2))
+    fleet = Fleet([source], GpuPool(0, node_delay=timedelta(minutes=10)))
+    (member,) = fleet.members
+    fleet.run(hours=3)
+    hold = member.world.services[0].last_rendered.plan.hold
+    assert (member.world.meter.lowest, hold.kind, "strategy: Parallel" in hold.remedy) == (
+        1,
+        HoldKind.ROOM,
+        True,
+    )
+    fleet.pool.free += 2
+    member.wake()
+    fleet.run(hours=6)
+    assert (fleet.violations, member.is_updated) == ([], True)
+
+
+def test_round_leaves_no_gpu_to_a_pending_pod_if_the_next_round_needs_it():
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted"}
+    policy["capacity"] = {"maxSurge": 0, "maxUnavailable": 1}
+    fleet = Fleet([build_source("chat", "serving", 3, policy, gpus=(2, 3), new_replicas=2)], GpuPool(0))
+    (member,) = fleet.members
+    fleet.pool.queue_foreign_pod(fleet.now, timedelta(days=9), patience=timedelta(hours=2))
+    fleet.run(hours=1.5)
+    assert member.world.meter.lowest == 1
+    fleet.run(hours=8)
+    assert (fleet.violations, member.is_updated) == ([], True)
 
 
 def test_postponed_rollout_behind_a_service_makes_room_for_stable():

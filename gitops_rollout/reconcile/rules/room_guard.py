@@ -6,16 +6,17 @@ told if that could not be checked, and if the load will outlast the window. The 
 round of a return for a newer revision.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
+from fractions import Fraction
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.policy.strategy import is_parallel
+from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
@@ -35,8 +36,8 @@ from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.room import RoomForecast
-from gitops_rollout.rollout.state.room_use import RoomCheck
+from gitops_rollout.rollout.state.room import RoomForecast, Shortage
+from gitops_rollout.rollout.state.room_use import RoomCheck, RoomUse
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.own_sizes import Sizes, controls_of
@@ -44,6 +45,11 @@ from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.rollout.traffic.rounds import count_round
 
 _NEAR_FUTURE = timedelta(days=1)
+_NEEDS_NODE = RoomForecast(
+    misfit="its larger replicas need a new node, which would only be ordered after a serving pod has stopped",
+    remedy="Add that node, or use `strategy: Parallel`, under which the new pods start first",
+    shortage=Shortage.NODES_FULL,
+)
 
 
 def guard_room(
@@ -68,8 +74,13 @@ def guard_room(
     controls = controls_of(inputs.kind, state, state.offered)
     successor = planned.history.spec(inputs.key, planned.history[state.offered].text, controls)
     forecast, pods = _read_forecast(inputs, planned, cluster, successor)
+    ratios = _compare_replicas(inputs, planned, successor)
+    forecast = (
+        _NEEDS_NODE if forecast.needs_node and _must_wait_for_node(inputs, before, ratios) else forecast
+    )
     check = _classify(forecast)
-    room = replace(planned.room, check=check, needs_free_gpus=_needs_free_gpus(inputs, planned, successor))
+    needs_free_gpus = any(change > 0 for change in _count_added(planned.room, ratios).values())
+    room = replace(planned.room, check=check, needs_free_gpus=needs_free_gpus)
     is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
     if cluster is not None and cluster.is_unreachable and is_observed:
         return replan(inputs.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, "the cluster, to check for room")))
@@ -114,14 +125,41 @@ def _drains_for_successor(before: State, after: State) -> bool:
     return is_replaced and is_routine and before.published.has_traffic and not is_parallel(before.strategy)
 
 
-def _needs_free_gpus(inputs: PlanInput, planned: Plan, successor: Spec) -> bool:
+def _compare_replicas(inputs: PlanInput, planned: Plan, successor: Spec) -> dict[str, Fraction]:
+    """Return how many of stable's replicas have the GPUs of a successor, for each replaced component."""
     state = planned.state
     controls = controls_of(inputs.kind, state, state.stable)
     stable = planned.history.spec(inputs.key, planned.history[state.stable].text, controls)
-    return any(
-        planned.room.started.get(name, stopped) * compare_gpus(stable, successor, name) > stopped
-        for name, stopped in planned.room.replaced.items()
-    )
+    return {name: compare_gpus(stable, successor, name) for name in planned.room.replaced}
+
+
+def _count_added(room: RoomUse, ratios: Mapping[str, Fraction]) -> dict[str, Fraction]:
+    """Return the room that a round takes beyond what it frees, in replicas of stable."""
+    return {
+        name: room.started.get(name, stopped) * ratios[name] - stopped
+        for name, stopped in room.replaced.items()
+    }
+
+
+def _leaves_room_for_later(inputs: PlanInput, planned: Plan, successor: Spec) -> bool:
+    """Return whether a round frees more GPUs than it uses, although the new revision needs them all."""
+    ratios = _compare_replicas(inputs, planned, successor)
+    kind = inputs.kind if inputs.kind.splits else inputs.kind.under(Strategy.PARALLEL)
+    for name, added in _count_added(planned.room, ratios).items():
+        sizes = Sizes.of(kind, planned.state, name)
+        if added < 0 and sizes.candidate * ratios[name] >= sizes.stable:
+            return True
+    return False
+
+
+def _must_wait_for_node(inputs: PlanInput, before: State, ratios: Mapping[str, Fraction]) -> bool:
+    """Return whether a larger replica in place would stop its predecessor before its node has come.
+
+    A rollout that has already removed replicas for a lower count goes on, as a hold would keep them missing.
+    """
+    if is_parallel(before.strategy) or max(ratios.values()) <= 1:
+        return False
+    return before.candidate is None or not gates.changes_counts(inputs.kind, before, before.stable)
 
 
 def _find_return_hold(
@@ -193,6 +231,7 @@ def _read_forecast(
         get_if_allowed=cluster.get_if_allowed,
         leaves_gap=planned.room.leaves_gap,
         started=planned.room.started,
+        keeps_room=_leaves_room_for_later(inputs, planned, successor),
     )
     return forecast, pods
 

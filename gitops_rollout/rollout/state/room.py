@@ -1,6 +1,6 @@
 """Why pods get no room, and whether the room that a serving pod frees would reach its successor."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 MAX_SCHEDULER_MESSAGE = 600
@@ -61,3 +61,5 @@ class RoomForecast:
     """Why nothing is known, such as a missing permission."""
     blocked: BlockedRound | None = None
     """Set if the nodes are too full, so that the end of other pods could help."""
+    needs_node: bool = field(default=False, compare=False)
+    """Whether it only fits a node that an autoscaler would add once it is pending."""

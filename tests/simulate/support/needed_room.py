@@ -11,7 +11,7 @@ def lacks_room(member, fleet):
     scheduler = member.world.scheduler
     if any(replica.fits_no_node for replica in scheduler.pending.values()):
         return True
-    if fleet.pool.node_delay is not None:
+    if fleet.pool.node_delay is not None and not _grows_in_place(member):
         return False
     others = [other for other in fleet.members if other is not member]
     yielding = [other for other in others if scheduler.takes_turns and _must_give_way(other)]
@@ -22,9 +22,17 @@ def lacks_room(member, fleet):
     return pool.free_for(fleet.now) < max(started, freed + member.peak_surplus)
 
 
+def _grows_in_place(member):
+    """Larger replicas in place order no node before they have stopped a pod, so they must fit without one."""
+    is_larger = member.new_replicas < member.rounds.former_replicas
+    return is_larger and member.kind != "graph" and not is_parallel(member.rounds.policy.strategy)
+
+
 def _must_give_way(member):
-    """A rollout under Manual proof takes no turns, and a failed check may hold one for good."""
-    return member.world.scheduler.takes_turns and not member.has_ended and not member.world.faults
+    """Manual proof takes no turns, a failed check may hold for good, and aborts and updates in place lead."""
+    state = member.world.snapshot.state
+    leads = state.candidate and (state.offered is None or not is_parallel(state.strategy))
+    return member.world.scheduler.takes_turns and not (member.has_ended or member.world.faults or leads)
 
 
 def _find_round(member):

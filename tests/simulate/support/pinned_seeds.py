@@ -60,11 +60,14 @@ FOUND_FAULTS = {
     "a stop that needs free GPUs and the start of a canary each waited for the other": 3005682,
     "a stop did not wait for a neighbour's last round, which no hold delays": 3006068,
     "an eviction during the drain of the last round started that drain again": 900755,
+    "a pending pod took the GPUs that a round had left unused, and stable could not return": 3007362,
+    "a larger replica in place stopped its predecessor before its node had come": 3007384,
+    "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
 }
 
 OPEN_FAULTS = {
-    "the replica of a header step stays idle during the next round, which costs one more round": 900169,
-    "a replica in place stays idle at a header step while the window is closed": 900269,
+    "the round after a header step is smaller than maxUnavailable, which costs one more round": 900169,
+    "a replica in place stays idle at a header step for as long as a failed check holds it": 900269,
     "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
     "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable": 100032,
@@ -72,10 +75,11 @@ OPEN_FAULTS = {
     "the pending pods of a Manual rollout take the GPUs of its own evicted stable and a neighbour": 100144,
     "stable's smaller pods wait for a node after a newer commit has stopped a larger one": 3000532,
     "a postponed revision in place keeps a protected replica after stable could not start": 3000698,
-    "two replicas in place stay idle at a header step while the next round stops a third": 3005214,
-    "a rollout waits behind the pending pod of a Whole graph whose larger worker fits no node": 3005428,
-    "a rollout waits behind the pending pod of a neighbour's stable": 3005732,
+    "the round after a header step stops its replica just before the new weight is in effect": 3005214,
     "a newer commit starts stable again after the candidate of a downtime has lost its room": 3005742,
     "another team takes the GPUs of smaller replicas before a withdrawn rollout restores stable": 3006019,
+    "a canary that has given way once does not give way again to the same pending pod": 3005491,
+    "a neighbour takes the GPU that a round in place has left unused": 3007767,
+    "two rollouts that both lack room take turns for ever": 3007501,
 }
 """These still fail. `test_resizing.py` has further ones."""

@@ -74,13 +74,15 @@ def forecast_room(  # noqa: PLR0913
     leaves_gap: bool = False,
     pending_since: str = "",
     started: Thresholds | None = None,
+    keeps_room: bool = False,
 ) -> RoomForecast:
     """Judge replacing some replicas of stable, counted with the keys of `kind.counts`, by the successor's.
 
     Without `get_if_allowed`, Cluster Autoscaler goes unnoticed. With `leaves_gap`, the successors are created
     only after stable's pods have gone, so a rank in the scheduler's queue does not help them. `pending_since`
     is the creation time of successors that are in that queue already. `started` counts the successors, if
-    they differ in size from the replaced replicas.
+    they differ in size from the replaced replicas. With `keeps_room`, later rounds need the GPUs that these
+    successors leave unused, so no other pod may get them.
     """
     kind = kind_named(successor.key.kind)
     if kind is None or not any(list_pod_sets(successor)):
@@ -97,6 +99,7 @@ def forecast_room(  # noqa: PLR0913
             leaves_gap,
             pending_since,
             started,
+            keeps_room,
         ).forecast()
     except _NotListed as error:
         return RoomForecast(unchecked=str(error))
@@ -115,6 +118,7 @@ class _Round:
     leaves_gap: bool
     pending_since: str
     started: Thresholds | None
+    keeps_room: bool
 
     def forecast(self) -> RoomForecast:
         if unknown := self._explain_unknown_nodes():
@@ -316,9 +320,10 @@ class _Round:
         room = self._own_room
         if room.place(unscaled) is not None:
             if all(any(pool.is_certain for pool in growth) for growth in growths if growth):
-                return RoomForecast()
+                return RoomForecast(needs_node=True)
             pool = next(pool for growth in growths for pool in growth if not pool.is_certain)
-            return RoomForecast(unchecked=f"it needs a new node, and the nodes of {pool.pool} are not known")
+            unchecked = f"it needs a new node, and the nodes of {pool.pool} are not known"
+            return RoomForecast(unchecked=unchecked, needs_node=True)
         largest = max(unscaled, key=lambda demand: demand.gpus)
         if self._stopped and not largest.nodes & {node_of(pod) for pod in self._stopped}:
             freed = first_few(sorted({node_of(pod) for pod in self._stopped}))
@@ -360,7 +365,8 @@ class _Round:
         after = freed
         for rival in able:
             after = after.place(rival.demands) or after
-        if replace(after, shares=shares).without(self._evictable, self._queues).place(self._demands):
+        left = replace(after, shares=shares).without(self._evictable, self._queues)
+        if left.place(self._demands) and not (able and self._loses_room(left)):
             return RoomForecast()
         usable = frozenset[str]().union(*(demand.nodes for demand in self._demands))
         ahead = [
@@ -372,6 +378,12 @@ class _Round:
             ahead = [rival for rival in rivals if rival.queue not in ("", self._queue)]
         pods = tuple(_describe(member) for rival in ahead for member in rival.members)
         return RoomForecast(ahead=pods, remedy=self._advise(ahead)) if pods else RoomForecast()
+
+    def _loses_room(self, left: Ledger) -> bool:
+        """Return whether the rollout needs all room of the stopped pods, and the rivals leave less."""
+        if not self.keeps_room:
+            return False
+        return left.place(self._matcher.demand(pod, self._queue) for pod in self._stopped) is None
 
     def _is_behind(self, rival: Rival) -> bool:
         """Return whether the scheduler would serve the successors first. Otherwise the older pod wins."""
