@@ -19,11 +19,11 @@ from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.locations import display_name
+from gitops_rollout.diff.new_size import warn_of_new_size
 from gitops_rollout.diff.policies import compare_policies
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.replica_size import keeps_own_counts
 from gitops_rollout.kinds.revision.references import find_config_maps, find_references
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.attachments.objectives import forecast_objectives
@@ -44,7 +44,6 @@ from gitops_rollout.reconcile.desired_state import MOVED_FROM
 from gitops_rollout.reconcile.objects.ungated_config import ungated_config_warning
 from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, resizing
 from gitops_rollout.rollout.strategies.parallel.creation import note_routers_only, parallel_impact
-from gitops_rollout.rollout.traffic.service_share import why_sizes_cannot_share
 from gitops_rollout.source.config_maps import bind_spec_pair, find_config_map
 from gitops_rollout.source.lint.graceful_stop import warn_of_abrupt_stop
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
@@ -418,7 +417,7 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     earlier = () if impact.restarts else (*was.warnings, *before.stranded_warnings(key, before))
     warnings = (
         *impact.warnings,
-        *_warn_of_uneven_load(kind, now.policy, old, new),
+        *warn_of_new_size(kind, now.policy, old, new),
         *note_routers_only(routers, "a rollout of it", "stable"),
         *_config_warnings(new, before, after),
         # A new problem is an error of the comparison. An old one still makes this forecast uncertain.
@@ -452,11 +451,6 @@ def _policy_changes(key: WorkloadKey, before: Side, after: Side) -> Iterator[Fie
     if before.is_complete != after.is_complete:
         return
     yield from compare_policies(before.policy(key), after.policy(key))
-
-
-def _warn_of_uneven_load(kind: Kind, policy: Policy, old: Spec, new: Spec) -> list[Problem]:
-    why = why_sizes_cannot_share(policy, kind.counts(old.controls), kind.counts(new.controls))
-    return [Problem(code="TRAFFIC_REFUSED", message=why)] if why and keeps_own_counts(kind, old, new) else []
 
 
 def _config_warnings(spec: Spec, before: Side, after: Side) -> Iterator[Problem]:

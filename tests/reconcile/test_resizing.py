@@ -461,3 +461,15 @@ def test_diff_warns_of_rounds_that_would_overload_small_pods(tmp_path, old, new,
         (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join(documents))
     result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
     assert ("overload the smaller pods" in " ".join((result.out + result.err).split())) == warns
+
+
+@pytest.mark.parametrize(
+    ("policy", "gpus", "warns"), [(IN_PLACE, 2, True), (IN_PLACE, 1, False), (PARALLEL, 2, False)]
+)
+def test_diff_warns_that_larger_replicas_in_place_wait_for_a_node(tmp_path, policy, gpus, warns):
+    for tag, size in enumerate((1, gpus)):
+        (tmp_path / str(tag)).mkdir()
+        documents = (chat(tag, 2, gpus=size), rollout(f"{policy}, proof: Cluster"))
+        (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join(documents))
+    result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
+    assert ("each larger replica starts only" in " ".join((result.out + result.err).split())) == warns

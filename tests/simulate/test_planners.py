@@ -5,6 +5,7 @@ from itertools import product
 
 import pytest
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
@@ -16,6 +17,7 @@ from gitops_rollout.simulate.cluster.controller_counts import list_adapted, read
 from gitops_rollout.simulate.faults import Faults
 from gitops_rollout.simulate.run import prepare_simulation
 from gitops_rollout.simulate.source import AFTER, BEFORE
+from tests.cli.shell import run
 from tests.drawn import LONG
 from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, gpu_source
@@ -107,12 +109,24 @@ def test_smaller_workers_replace_stable_on_a_full_cluster():
     assert count_workers(simulation.world.snapshot, candidate) == 8
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="one object has one count for both sizes")
-def test_smaller_workers_in_the_same_object_get_as_many_gpus():
+def test_smaller_workers_in_the_same_object_wait_for_a_decision():
     simulation = begin(planned_source(1, CLUSTER, gpus=(2, 1)), load=4)
-    state = run_until(simulation, lambda state: state.candidate).state
-    snapshot = next(each for each in simulation._calm() if not count_workers(each, state.stable))
-    assert count_workers(snapshot, state.candidate) == 8
+    world = simulation.world
+    assert {count_workers(each, each.state.stable) for each in simulation._calm()} == {4}
+    plan = world.services[0].last_rendered.plan
+    assert (plan.hold.kind, plan.state.candidate, world.users.open_gates()) == (HoldKind.ROOM, None, [])
+    assert "--override" in plan.hold.remedy
+
+
+@pytest.mark.parametrize(("policy", "warns"), [(CLUSTER, True), (PARALLEL + CLUSTER, False)])
+def test_diff_warns_of_smaller_workers_in_the_same_object(tmp_path, policy, warns):
+    source = planned_source(1, policy, gpus=(2, 1))
+    for side in (BEFORE, AFTER):
+        (tmp_path / side).mkdir()
+        (tmp_path / side / "workload.yaml").write_bytes(source.manifests[side])
+        (tmp_path / side / "policy.yaml").write_bytes(source.attachments["policy.yaml"])
+    result = run("diff", str(tmp_path / BEFORE), str(tmp_path / AFTER))
+    assert ("keep their number with fewer GPUs" in " ".join((result.out + result.err).split())) == warns
 
 
 def test_status_says_that_a_planner_is_stopped():

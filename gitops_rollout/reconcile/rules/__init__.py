@@ -11,6 +11,7 @@ protocols in `surroundings`.
 - `running_revisions` keeps the records of revisions that pods still run.
 - `dry_run` holds a step that the API server refuses.
 - `uncounted_groups` holds routed steps in place whose autoscaled groups no cluster shows.
+- `smaller_workers` holds a rollout in one object whose planned workers would lose GPUs.
 - `count_guard` holds the gate `replicas` until the count has another owner.
 - `config_warning` warns that a rollout does not cover a workload's ConfigMaps.
 

@@ -23,6 +23,7 @@ from gitops_rollout.reconcile.rules.recorded_budgets import keep_recorded_budget
 from gitops_rollout.reconcile.rules.room_guard import guard_room
 from gitops_rollout.reconcile.rules.running_revisions import keep_running_revisions
 from gitops_rollout.reconcile.rules.service_discovery import follow_services
+from gitops_rollout.reconcile.rules.smaller_workers import guard_smaller_workers
 from gitops_rollout.reconcile.rules.stable_guard import guard_stable
 from gitops_rollout.reconcile.rules.stop_marks import add_stop, find_marks
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView, Surroundings
@@ -103,6 +104,8 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     lambda c: guard_stable(c.git, c.inputs, c.planned(), c.cluster, c.plan),
     # Stop a serving pod only if its successor will get the room.
     lambda c: guard_room(c.inputs, c.published.file.state, c.planned(), c.cluster, c.plan),
+    # Hold planned workers in one object that would lose GPUs.
+    lambda c: guard_smaller_workers(c.inputs, c.planned(), c.plan),
     # Hold a routed step in place whose autoscaled groups no cluster shows.
     lambda c: guard_uncounted_groups(c.inputs, c.planned(), c.cluster, c.plan),
     # Hold the gate `replicas` until the count has another owner.
