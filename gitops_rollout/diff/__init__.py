@@ -3,7 +3,7 @@
 Start with `workloads`, where `compare_workloads` compares two versions of the source (`Side`) and predicts
 what a merge would restart. `objects` does the same for pass-through objects, and `revisions` compares two
 recorded revisions of one workload. `policies` compares two effective policies, and `servers` the model
-servers without one. `new_size` warns of the holds that resized replicas can meet. These are pure.
+servers without one. `new_size` warns of what resized replicas cost a rollout. These are pure.
 
 The rest reads local files for `diff` and `validate`. `locations` opens an argument, `read_side` reads it as a
 pass would, and `unread` names what that leaves out. `changed_builds` avoids building what cannot differ, and

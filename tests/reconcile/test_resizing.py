@@ -473,3 +473,13 @@ def test_diff_warns_that_larger_replicas_in_place_wait_for_a_node(tmp_path, poli
         (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join(documents))
     result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
     assert ("each larger replica starts only" in " ".join((result.out + result.err).split())) == warns
+
+
+@pytest.mark.parametrize(("old", "new", "warns"), [((4, 3), (6, 2), True), ((4, 1), (2, 2), False)])
+def test_diff_warns_of_rounds_whose_sizes_do_not_divide(tmp_path, old, new, warns):
+    policy = rollout(f"{PARALLEL}, capacity: {{maxSurge: 0, maxUnavailable: 1}}")
+    for tag, (groups, gpus) in enumerate((old, new)):
+        (tmp_path / str(tag)).mkdir()
+        (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join((chat(tag, groups, gpus=gpus), policy)))
+    result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
+    assert ("cannot be replaced evenly" in " ".join((result.out + result.err).split())) == warns
