@@ -47,6 +47,8 @@ def _find_round(member):
     if rounds.policy.capacity.keep_stable:
         return 0, size  # no round frees anything, so the last one decides
     freed = old if rounds.missing else 0
+    if not is_in_place and rounds.policy.capacity.forbids_surge:
+        freed *= ceil(new / old)  # a larger replica needs the room of several
     started = max(1, ceil(freed / new)) * new
     if member.keeps_count:
         started = max(started, freed + rounds.replicas * (new - old))
