@@ -168,7 +168,7 @@ ADVANCING = frozenset(
         Transition.COMPLETE,
     }
 )
-"""Transitions that give the candidate more. Under InPlace they also need the CRD to keep `spec.rollout`."""
+"""Transitions that give the candidate more. Graph partitions also need the CRD to keep `spec.rollout`."""
 
 NEEDS_APPROVAL = frozenset(
     {

@@ -253,7 +253,7 @@ def test_an_old_keyword_reaches_the_renamed_parameter():
 
 
 def test_an_override_keeps_the_old_keyword_of_the_method_that_it_used_to_inherit():
-    strategy = import_module("gitops_rollout.rollout.strategies.in_place.strategy").InPlace()
+    strategy = import_module("gitops_rollout.rollout.strategies.graph_partitions.strategy").GraphPartitions()
     builder = mock.Mock(rolling_back=False)
     with pytest.warns(DeprecationWarning, match="use builder="):
         assert strategy.keeps_shown(None, mock.Mock(), draft=builder) is builder

@@ -660,7 +660,9 @@ class FactEvaluator:
         planners = frozenset().union(
             *(self.kind.planners(published) for published, _ in objects if self.state.planned)
         )
-        return LiveReplicas(self.state, desired, tuple(replicas), one_object, strategy.is_in_place, planners)
+        return LiveReplicas(
+            self.state, desired, tuple(replicas), one_object, strategy.has_graph_partitions, planners
+        )
 
 
 def _is_routability_unknown(fact: Fact, finding: Finding) -> bool:

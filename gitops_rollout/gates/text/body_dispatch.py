@@ -85,7 +85,7 @@ def _step_lines(key: WorkloadKey, context: GateContext, gate: Gate) -> list[str]
     traits = strategy_traits(context.kind)
     if traits.object_per_revision:  # the Parallel strategy
         return parallel_lines(context, gate)
-    if traits.is_in_place:
+    if traits.has_graph_partitions:
         effect = in_place_lines(context, gate)
     else:  # a kind that does not `split` can only be updated all at once
         effect = ordinal_lines(context, gate) if context.kind.splits else whole_lines(context, gate)

@@ -128,11 +128,11 @@ def _build_binding(kind: Kind, history: History, state: State, revision: str) ->
     # Fall back to stable's roles for an unreadable revision. If it matters, it was already bound earlier.
     recorded, bindings = history.get(revision) or history[state.stable], state.bindings
     if (
-        strategy_traits(kind).is_in_place
+        strategy_traits(kind).has_graph_partitions
         and recorded.id == revision
         and (labelled := binding_from_labels(kind, recorded))
     ):
-        # InPlace: the workers' labels decide, because an unchanged worker keeps an older revision's label.
+        # The workers' labels decide, because an unchanged worker keeps an older revision's label.
         return labelled
     roles = kind.roles(recorded.text)
     worker_roles = sorted(set(roles.values()) - {ROUTER})

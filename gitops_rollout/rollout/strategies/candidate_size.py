@@ -63,7 +63,7 @@ def _sizes_from_partition(kind: Kind, state: State, counts: Thresholds) -> dict[
     For example, the partition was 2 of 4 groups, and scaling to 8 raised it to 8. Any group from ordinal 2 up
     may run the candidate, so the result is "at most 6 of 8".
     """
-    # Under InPlace no component has an ordinal scope: its partition is a replica count.
+    # Under GraphPartitions no component has an ordinal scope: its partition is a replica count.
     partition, ordinal_scopes = state.partition or {}, kind.ordinal_scopes(state.accepted.controls)
     # Updated replicas stay updated when scaling raises the partition, which only protects new replicas.
     lowest_published = state.lowest_partition if ordinal_scopes else None

@@ -33,8 +33,8 @@ def counted_revision(kind: Kind, state: State) -> str:
         return state.candidate or state.stable
     # While requests drain from the candidate, its template stays so that its pods do. The exception is
     # an abort in which stable must get its replicas back before traffic moves, which takes stable's
-    # template. Under the InPlace strategy, raising the partition is enough for that.
-    can_keep_template = strategy_traits(kind).is_in_place or not state.abort.has_restored
+    # template. Under the GraphPartitions strategy, raising the partition is enough for that.
+    can_keep_template = strategy_traits(kind).has_graph_partitions or not state.abort.has_restored
     is_draining = state.is_draining and can_keep_template
     return state.candidate if state.candidate and is_draining else state.stable
 

@@ -56,7 +56,7 @@ def continue_after_takeover(kind: Kind, state: State, gate: Gate, bounds: Replic
         return gate
     goal = gates.step_partitions(kind, state, bounds).get(gate.step, gate.partition)
     goal = lowest_partition(gate.partition, bounds.clamp(goal))
-    return replace(gate, goal=goal) if goal != gate.partition and _has_paced_rounds(kind, state) else gate
+    return replace(gate, goal=goal) if goal != gate.partition and has_paced_rounds(kind, state) else gate
 
 
 def is_later_round(state: State, gate: Gate) -> bool:
@@ -128,10 +128,10 @@ def _find_reached(inputs: PlanInput, builder: PlanBuilder) -> Thresholds:
 
 
 def _can_pace(kind: Kind, state: State) -> bool:
-    return state.phase in (RolloutPhase.OFFERED, RolloutPhase.ROLLING_OUT) and _has_paced_rounds(kind, state)
+    return state.phase in (RolloutPhase.OFFERED, RolloutPhase.ROLLING_OUT) and has_paced_rounds(kind, state)
 
 
-def _has_paced_rounds(kind: Kind, state: State) -> bool:
+def has_paced_rounds(kind: Kind, state: State) -> bool:
     if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < _PACED_FORMAT:
         return False
     if gates.targets_former_stable(state):

@@ -1,7 +1,7 @@
 """The interface between the planning phases and the rollout strategies.
 
 Phases never check which strategy is in use. Everything that differs between strategies is a method here.
-`Ordinals` implements all methods, and `InPlace` and `Parallel` override some of them.
+`InPlaceUpdate` implements all methods, and `GraphPartitions` and `Parallel` override some of them.
 
 The parameter `land` holds the replica counts and the limits on the partition.
 """
@@ -112,7 +112,7 @@ class RolloutStrategy(Protocol):
         ...
 
     def kept(self, seen: Observation) -> bool:
-        """Return whether the cluster is known to honour the partition field. Only InPlace has to check."""
+        """Return whether the cluster is known to honour the partition field. Only a graph must check."""
         ...
 
     def withheld(self, seen: Observation, state: State, gate: Gate | None) -> str:

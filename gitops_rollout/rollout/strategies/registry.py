@@ -1,13 +1,13 @@
 """Select the rollout strategy of a workload."""
 
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.strategies.in_place.strategy import InPlace
-from gitops_rollout.rollout.strategies.ordinals.strategy import Ordinals
+from gitops_rollout.rollout.strategies.graph_partitions.strategy import GraphPartitions
+from gitops_rollout.rollout.strategies.in_place_update.strategy import InPlaceUpdate
 from gitops_rollout.rollout.strategies.parallel.strategy import Parallel
 from gitops_rollout.rollout.strategies.protocol import RolloutStrategy
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 
-ORDINALS, IN_PLACE, PARALLEL = Ordinals(), InPlace(), Parallel()
+IN_PLACE_UPDATE, GRAPH_PARTITIONS, PARALLEL = InPlaceUpdate(), GraphPartitions(), Parallel()
 
 
 def strategy_of(kind: Kind) -> RolloutStrategy:
@@ -15,4 +15,4 @@ def strategy_of(kind: Kind) -> RolloutStrategy:
     traits = strategy_traits(kind)
     if traits.object_per_revision:
         return PARALLEL
-    return IN_PLACE if traits.is_in_place else ORDINALS
+    return GRAPH_PARTITIONS if traits.has_graph_partitions else IN_PLACE_UPDATE

@@ -14,19 +14,19 @@ class StrategyTraits:
 
     object_per_revision: bool = False
     """Parallel: each revision has its own object, with its own replicas and labels."""
-    is_in_place: bool = False
-    """InPlace: routers use workers of their own revision, and raising a partition reverts replicas."""
+    has_graph_partitions: bool = False
+    """Experimental: routers use workers of their own revision, and raising a partition reverts replicas."""
     rolls_back_by_template: bool = False
-    """Ordinals: a rollback publishes stable's template, and replicas created afterwards run stable."""
+    """InPlaceUpdate: a rollback publishes stable's template, and replicas created afterwards run stable."""
 
 
 _PARALLEL = StrategyTraits(object_per_revision=True)
-_IN_PLACE = StrategyTraits(is_in_place=True)
-_ORDINALS = StrategyTraits(rolls_back_by_template=True)
+_GRAPH_PARTITIONS = StrategyTraits(has_graph_partitions=True)
+_IN_PLACE_UPDATE = StrategyTraits(rolls_back_by_template=True)
 
 
 def strategy_traits(kind: Kind) -> StrategyTraits:
     """Return the traits of the strategy that `kind` is configured for."""
     if kind.parallel is not None:
         return _PARALLEL
-    return _IN_PLACE if kind.component_partitions is not None else _ORDINALS
+    return _GRAPH_PARTITIONS if kind.component_partitions is not None else _IN_PLACE_UPDATE

@@ -250,7 +250,7 @@ def _needs_pool_before_first_step(inputs: PlanInput, builder: PlanBuilder) -> bo
     In an in-place graph that step stops routers of stable, and the new ones are not bound without the pool.
     """
     state = builder.state
-    if state.phase is not RolloutPhase.OFFERED or not strategy_traits(inputs.kind).is_in_place:
+    if state.phase is not RolloutPhase.OFFERED or not strategy_traits(inputs.kind).has_graph_partitions:
         return False
     return not routing.why_traffic_refused(inputs.kind, builder.history, state)
 

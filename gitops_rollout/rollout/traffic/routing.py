@@ -91,12 +91,12 @@ def limiting_components(
 ) -> tuple[str, ...]:
     """Return the components whose replica counts limit the candidate's traffic.
 
-    That is the component that the route targets. Under InPlace, routers use only workers of their own
-    revision, so every component in `changed` that handles requests counts too.
+    That is the component that the route targets. Under graph partitions, routers use only workers of their
+    own revision, so every component in `changed` that handles requests counts too.
     """
     route_target = serving_component(state, kind.counts(state.accepted.controls))
     stable = history.get(state.stable)
-    if not strategy_traits(kind).is_in_place or stable is None:
+    if not strategy_traits(kind).has_graph_partitions or stable is None:
         return (route_target,)
     return tuple(sorted({route_target, *(name for name in kind.roles(stable.text) if name in changed)}))
 
@@ -137,7 +137,7 @@ class ReplicaSplit:
 
     @property
     def in_place_rollback_partition(self) -> int:
-        """Return the InPlace partition for the first phase of a rollback.
+        """Return the graph partitions for the first phase of a rollback.
 
         Stable gets half of the replicas, rounded up, or keeps more if it has them. The candidate keeps at
         least one to serve meanwhile, unless there is only one. For example, with 1 of 8 on stable, this is 4.
@@ -303,13 +303,13 @@ def why_traffic_refused(kind: Kind, history: History, state: State) -> str:
         return service_share.why_undividable(kind, state)  # otherwise it has its own replicas and labels
     endpoint = kind.endpoint(offered.text, ANY_WORKLOAD.name, gateway.component)
     changed = changed_components(kind, history[state.stable].text, offered.text)
-    in_place = strategy_traits(kind).is_in_place
+    has_partitions = strategy_traits(kind).has_graph_partitions
     # RoleRollingUpdate: each role of a ModelServing has its own partition.
-    by_role = kind.by_component(state.accepted.controls) and not in_place
+    by_role = kind.by_component(state.accepted.controls) and not has_partitions
     refusals = (
         (by_role and changed != {gateway.component}, _OTHER_ROLES_CHANGED.format(gateway.component)),
-        (in_place and gateway.component not in changed, _COMPONENT_UNCHANGED.format(gateway.component)),
-        (in_place and _lacks_contract(kind, state, offered), _NO_CONTRACT),
+        (has_partitions and gateway.component not in changed, _COMPONENT_UNCHANGED.format(gateway.component)),
+        (has_partitions and _lacks_contract(kind, state, offered), _NO_CONTRACT),
         (pools_overlap(stable, candidate, endpoint), _OVERLAP.format(stable.revision, candidate.revision)),
     )
     return next((why for applies, why in refusals if applies), "") or _why_single_replica(
@@ -339,7 +339,9 @@ def _why_single_replica(kind: Kind, history: History, state: State, changed: Col
     single = next((name for name in names if counts.get(name) == 1), None)
     if single is None or state.published.weight == 100:
         return ""
-    return _SINGLE_REPLICA_OF.format(single) if strategy_traits(kind).is_in_place else _SINGLE_REPLICA
+    return (
+        _SINGLE_REPLICA_OF.format(single) if strategy_traits(kind).has_graph_partitions else _SINGLE_REPLICA
+    )
 
 
 def unserved_share(kind: Kind, history: History, state: State) -> int:

@@ -32,7 +32,7 @@ def restore_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     so the candidate keeps its weight while some of its replicas become stable again.
     """
     splits = routing.component_splits(inputs.kind, builder.history, builder.state)
-    if strategy_traits(inputs.kind).is_in_place:
+    if strategy_traits(inputs.kind).has_graph_partitions:
         return _with_partition(
             builder, {name: split.in_place_rollback_partition for name, split in splits.items()}
         )

@@ -212,7 +212,7 @@ IN_PLACE_INVARIANTS = (
         applies_to=uses_component_partitions,
     ),
 )
-"""Invariants of the InPlace strategy, where one graph runs both revisions."""
+"""Invariants of graph partitions, where one graph runs both revisions."""
 
 
 INVARIANTS = (

@@ -365,7 +365,7 @@ def partition_falls_by_merge(change: CommitChange) -> str:
     partitions = {
         name: number for name, number in (new.partition or {}).items() if number < counts.get(name, 0)
     }
-    # Under InPlace, a component's partition moves with its replica count.
+    # Under graph partitions, a component's partition moves with its replica count.
     if change.kind.component_partitions is not None:
         partitions = {
             name: number for name, number in partitions.items() if not _is_explained_by_scaling(change, name)

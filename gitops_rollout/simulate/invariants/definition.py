@@ -29,7 +29,7 @@ def uses_ordinals(kind: Kind) -> bool:
 
 
 def uses_component_partitions(kind: Kind) -> bool:
-    """Match DynamoGraphDeployments under the InPlace strategy, which have one partition per component."""
+    """Match DynamoGraphDeployments under graph partitions, which have one partition per component."""
     return kind.component_partitions is not None
 
 

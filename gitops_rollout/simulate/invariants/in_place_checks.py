@@ -1,4 +1,4 @@
-"""Invariants of the InPlace strategy, where one DynamoGraphDeployment runs both revisions.
+"""Invariants of graph partitions, where one DynamoGraphDeployment runs both revisions.
 
 A partition per component in `spec.rollout` sets how many replicas stay on the stable revision; the others run
 the candidate. Each check returns a description of the violation, or an empty string.

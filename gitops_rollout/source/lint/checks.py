@@ -110,7 +110,7 @@ def _setup_reasons(forecast: StepForecast, check: Check, context: LintContext) -
     if proof is Proof.CLUSTER and context.has_metrics is False:
         yield "without Prometheus this check blocks every rollout; name one under `metrics:` in the settings"
     # Where only changed roles get a new label, the pods have no label for the revision as a whole.
-    by_role = kind.labels_by_component(spec.controls) and not strategy_traits(kind).is_in_place
+    by_role = kind.labels_by_component(spec.controls) and not strategy_traits(kind).has_graph_partitions
     if by_role and REVISION_LABEL in (check.query or ""):
         yield f"these pods carry a role revision and no {REVISION_LABEL}; select them with {{pods}}"
 

@@ -100,7 +100,7 @@ class StepForecast:
             return {step.name: step.traffic.weight if step.traffic else None for step in steps}
         # If both revisions share one object, stable keeps one replica of each component that gets traffic.
         minimums = {} if traits.object_per_revision else dict.fromkeys(self.routed_counts, 1)
-        bounds = ReplicaBounds(self.counts, {}, minimums, needs_all_components=traits.is_in_place)
+        bounds = ReplicaBounds(self.counts, {}, minimums, needs_all_components=traits.has_graph_partitions)
         weights: dict[str, int | None] = {}
         weight, previous = 0, None
         for stage in build_stages(steps, self.counts):
@@ -144,7 +144,11 @@ class StepForecast:
         gateway, traits = self.policy.gateway, strategy_traits(self.kind)
         if gateway is None:
             return {}
-        serving = self.kind.roles(self.spec.text) if traits.object_per_revision or traits.is_in_place else ()
+        serving = (
+            self.kind.roles(self.spec.text)
+            if traits.object_per_revision or traits.has_graph_partitions
+            else ()
+        )
         groups = (
             members
             for members in self.policy.components_by_release_group({}).values()

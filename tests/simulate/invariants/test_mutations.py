@@ -13,7 +13,7 @@ from gitops_rollout.rollout.phases.output_branch import merges
 from gitops_rollout.rollout.state import builder
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.model import Routed
-from gitops_rollout.rollout.strategies.ordinals import next_gate, partition
+from gitops_rollout.rollout.strategies.in_place_update import next_gate, partition
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle, routing
 from tests.simulate.support.capacity_mutations import CAPACITY_MUTATIONS
 from tests.simulate.support.graph_mutations import GRAPH_MUTATIONS

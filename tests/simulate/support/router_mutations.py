@@ -10,7 +10,7 @@ from gitops_rollout.rollout.state import facts
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import Answer, Observation
 from gitops_rollout.rollout.state.router_bindings import Binding
-from gitops_rollout.rollout.strategies.ordinals import partition, scaling
+from gitops_rollout.rollout.strategies.in_place_update import partition, scaling
 from gitops_rollout.rollout.transitions import Transition
 from tests.simulate.support.mutations import Mutation, partition_falls
 

@@ -10,7 +10,7 @@ from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.rollout import transitions
 from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.state.facts import FactType
-from gitops_rollout.rollout.strategies.ordinals import partition, scaling
+from gitops_rollout.rollout.strategies.in_place_update import partition, scaling
 from gitops_rollout.rollout.strategies.parallel import lifecycle, next_gate
 from tests.simulate.support.mutations import Mutation
 

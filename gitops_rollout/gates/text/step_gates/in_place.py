@@ -1,4 +1,4 @@
-"""The text of a step gate under the InPlace strategy.
+"""The text of a step gate under graph partitions.
 
 Stable and the candidate (the new revision) run in one DynamoGraphDeployment. Each component's partition is
 the number of its replicas that stay on stable.

@@ -91,7 +91,7 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
     if old.router_policy.managed:
         new = replace(new, proof=old.proof, contracts=old.contracts)
     if uses_component_partitions(old.strategy):
-        # Under InPlace, the release groups keep the two revisions apart.
+        # Under graph partitions, the release groups keep the two revisions apart.
         new = replace(new, release_groups=old.release_groups)
     # A changed ModelServer is accepted, because a revision that replaces the candidate may need it.
     gateway = model_servers.with_server_of(old.gateway, new.gateway)

@@ -1,6 +1,6 @@
 """The parallel (blue/green) strategy: stable and the candidate each run in an object of their own.
 
-`RolloutStrategy` documents the methods. Those that are not overridden here work as in `Ordinals`.
+`RolloutStrategy` documents the methods. Those that are not overridden here work as in `InPlaceUpdate`.
 """
 
 from dataclasses import dataclass
@@ -15,12 +15,12 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
-from gitops_rollout.rollout.strategies.ordinals.strategy import Ordinals
+from gitops_rollout.rollout.strategies.in_place_update.strategy import InPlaceUpdate
 from gitops_rollout.rollout.strategies.parallel import lifecycle, manual_edits, next_gate, sizing
 
 
 @dataclass(frozen=True, slots=True)
-class Parallel(Ordinals):
+class Parallel(InPlaceUpdate):
     """One object per revision, with replicas and traffic moving between them. Also called `NewGraph`."""
 
     one_object: bool = False

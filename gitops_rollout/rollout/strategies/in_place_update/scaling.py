@@ -56,10 +56,10 @@ def lower_traffic_before_scaling(
 ) -> tuple[PlanBuilder, bool]:
     """Lower the candidate's traffic to what it can carry under `new_controls`.
 
-    `by_counts` is set for InPlace, whose partitions scale with the replicas. The returned flag is True if the
-    controls must wait, because this commit moves traffic or requests are still draining.
+    `by_counts` is set for a graph's partitions, which scale with the replicas. The returned flag is True if
+    the controls must wait, because this commit moves traffic or requests are still draining.
 
-    For example, under Ordinals the candidate has 2 of 4 replicas and weight 50, and the user scales to 3. It
+    For example, with ordinals the candidate has 2 of 4 replicas and weight 50, and the user scales to 3. It
     will keep 1 of 3, so the weight falls to 33 and requests drain before the replica is removed.
     """
     before = routing.component_splits(inputs.kind, builder.history, builder.state)
@@ -180,7 +180,7 @@ def _keep_partition(builder: PlanBuilder, before: ReplicaBounds, after: ReplicaB
 def rescale_partitions(
     kind: Kind, builder: PlanBuilder, before: ReplicaBounds, after: ReplicaBounds
 ) -> PlanBuilder:
-    """Adjust InPlace's partitions to new replica counts and floors, without advancing the rollout.
+    """Adjust GraphPartitions's partitions to new replica counts and floors, without advancing the rollout.
 
     A component that has reached its step stays at that step, so prefill and decode keep their proportion. One
     that is paused or between two steps keeps its candidate count, and stable keeps at least one replica. So

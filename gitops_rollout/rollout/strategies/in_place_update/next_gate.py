@@ -1,4 +1,4 @@
-"""Choose the next gate (approval request) when both revisions share one object (Ordinals and InPlace).
+"""Choose the next gate (approval request) when both revisions share one object.
 
 Each step has a gate that lowers the partition and, with a route, one that moves traffic. After the last step,
 `drained` updates the replicas that stable kept for its traffic, and `complete` ends the rollout.
@@ -44,7 +44,7 @@ class OrdinalGates:
     state: State
     bounds: ReplicaBounds
     partition_is_count: bool = False
-    """Whether partitions are replica counts (InPlace) rather than ordinals. Raising one then reverts pods."""
+    """Whether partitions are replica counts, as a graph's are. Raising one then reverts pods."""
 
     def next_gate(self) -> Gate | None:
         """Return the next gate that advances the rollout."""
@@ -130,7 +130,7 @@ class OrdinalGates:
     def _candidate_partition(self) -> Thresholds:
         """Return the partition of each component in which the candidate may already have replicas.
 
-        Raising an ordinal partition does not revert pods, so Ordinals uses the lowest one published.
+        Raising an ordinal partition does not revert pods, so InPlaceUpdate uses the lowest one published.
         Components whose partition covers all replicas are omitted.
         """
         counts = self.bounds.counts

@@ -1,6 +1,6 @@
-"""The InPlace strategy: stable and the candidate run in one DynamoGraphDeployment.
+"""The GraphPartitions strategy: stable and the candidate run in one DynamoGraphDeployment.
 
-`RolloutStrategy` documents the methods. Those that are not overridden here work as in `Ordinals`.
+`RolloutStrategy` documents the methods. Those that are not overridden here work as in `InPlaceUpdate`.
 """
 
 from collections.abc import Iterator
@@ -19,14 +19,14 @@ from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, lowest_partition
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.in_place import partitions
-from gitops_rollout.rollout.strategies.ordinals import partition, scaling
-from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
-from gitops_rollout.rollout.strategies.ordinals.strategy import Ordinals
+from gitops_rollout.rollout.strategies.graph_partitions import partitions
+from gitops_rollout.rollout.strategies.in_place_update import partition, scaling
+from gitops_rollout.rollout.strategies.in_place_update.next_gate import OrdinalGates
+from gitops_rollout.rollout.strategies.in_place_update.strategy import InPlaceUpdate
 
 
 @dataclass(frozen=True, slots=True)
-class InPlace(Ordinals):
+class GraphPartitions(InPlaceUpdate):
     """Both revisions in one graph, with a partition per component that counts the replicas on stable."""
 
     def hold(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

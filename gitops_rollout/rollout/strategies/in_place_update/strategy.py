@@ -1,7 +1,7 @@
 """The default strategy, and the base class of the others.
 
 A DynamoGraphDeployment with `strategy: Whole` uses it too, with a single step that updates everything.
-`RolloutStrategy` documents the methods. Those that do nothing here exist for `InPlace` or `Parallel`.
+`RolloutStrategy` documents the methods. Those that do nothing here exist for `GraphPartitions` or `Parallel`.
 """
 
 from collections.abc import Iterator
@@ -21,13 +21,13 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds
 from gitops_rollout.rollout.strategies import pacing
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.ordinals import partition, scaling
-from gitops_rollout.rollout.strategies.ordinals.next_gate import OrdinalGates
+from gitops_rollout.rollout.strategies.in_place_update import partition, scaling
+from gitops_rollout.rollout.strategies.in_place_update.next_gate import OrdinalGates
 from gitops_rollout.rollout.traffic import route_gates, routing
 
 
 @dataclass(frozen=True, slots=True)
-class Ordinals:
+class InPlaceUpdate:
     """Both revisions in one object. As in a StatefulSet, ordinals below the partition stay on stable."""
 
     one_object: bool = True
@@ -62,7 +62,8 @@ class Ordinals:
     def weight_during(self, kind: Kind, history: History, state: State, gate: Gate) -> int:
         """Put the replicas of a header step to work, since the next round stops more of stable's."""
         step = route_gates.step_with_early_traffic(kind, state, gate)
-        if state.published.weight or step is None or step.traffic is None or state.candidate != gate.revision:
+        is_idle = state.candidate == gate.revision and not state.published.weight
+        if step is None or step.traffic is None or not (is_idle and pacing.has_paced_rounds(kind, state)):
             return state.published.weight or 0
         return routing.limit_traffic(kind, history, state, step.traffic).weight or 0
 

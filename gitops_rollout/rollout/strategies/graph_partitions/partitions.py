@@ -1,4 +1,4 @@
-"""Partitions under the InPlace strategy, where each is the number of replicas that stay on stable.
+"""Partitions under the GraphPartitions strategy, where each is the number of replicas that stay on stable.
 
 Stable and the candidate run in one DynamoGraphDeployment (a "graph"). This differs from a StatefulSet's
 partition in three ways. Scaling a component keeps the step's proportion. Raising a partition moves replicas
