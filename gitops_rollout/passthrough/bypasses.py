@@ -12,17 +12,17 @@ from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.passthrough.followed_services import forecast_under
 from gitops_rollout.passthrough.selectors import replaced_objects
-from gitops_rollout.passthrough.ways_in import Means, SenderIndex, WayFinder, WayIn
+from gitops_rollout.passthrough.ways_in import InboundFinder, InboundKind, InboundPath, SenderIndex
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.gateway_api.serving_part import find_serving
 from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
 
 _REMEDIES = {
-    Means.ROUTE: "Move its clients to a route that is named under `route` in the RevisionRollout",
-    Means.MIRROR: "Remove the mirror, unless every revision may get those requests",
-    Means.DNS: "Let it call the gateway",
-    Means.EXPOSED: "Move its clients to the gateway, and make it a plain ClusterIP Service",
+    InboundKind.ROUTE: "Move its clients to a route that is named under `route` in the RevisionRollout",
+    InboundKind.MIRROR: "Remove the mirror, unless every revision may get those requests",
+    InboundKind.DNS: "Let it call the gateway",
+    InboundKind.EXPOSED: "Move its clients to the gateway, and make it a plain ClusterIP Service",
 }
 
 
@@ -38,14 +38,14 @@ def serving_part(kind: Kind, key: WorkloadKey, spec: Object, component: str) -> 
     )
 
 
-def warn_of_bypasses(finder: WayFinder, key: WorkloadKey, serving: Exposure) -> Iterator[Problem]:
+def warn_of_bypasses(finder: InboundFinder, key: WorkloadKey, serving: Exposure) -> Iterator[Problem]:
     """Yield a warning for each other way to the `serving` pods, and each monitor that scrapes them twice."""
     gateway = finder.gateway
     if gateway is None:
         return
     backends = {*finder.selecting(serving.pods), *serving.generated}
     backends |= {("Service", name) for name in finder.followed}
-    ways: dict[tuple[ObjectKey, Means], WayIn] = {}
+    ways: dict[tuple[ObjectKey, InboundKind], InboundPath] = {}
     # Under a Service route, every followed Service divides its requests as the route does.
     for way in finder.to(finder.without_followed(backends) if gateway.services else backends):
         if way.percent:
@@ -72,26 +72,26 @@ def forecast_bypasses(
     """Warn from the source's spec, for `init`, `validate` and `diff`."""
     if gateway := policy.gateway:
         kind = source.kinds[key.kind].under(policy.strategy)
-        finder = WayFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
+        finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
         finder = replace(finder, followed=forecast_under(source, key, policy, source.specs[key].text))
         yield from warn_of_bypasses(
             finder, key, serving_part(kind, key, source.specs[key].text, gateway.component)
         )
 
 
-def _suggest_remedy(way: WayIn, finder: WayFinder, gateway: Gateway) -> str:
+def _suggest_remedy(way: InboundPath, finder: InboundFinder, gateway: Gateway) -> str:
     if gateway.services:
         return f"Move its clients to Service {gateway.services[0]}"
     origin = way.origin
     can_be_named = origin.kind == gateway.route_kind == HTTP_ROUTE and origin.namespace == finder.namespace
-    if way.means is Means.ROUTE and can_be_named and origin not in finder.replaced:
+    if way.means is InboundKind.ROUTE and can_be_named and origin not in finder.replaced:
         return (
             f"{'Add' if way.file else 'Commit it, and add'} {origin.name} to `route` in the RevisionRollout"
         )
     return _REMEDIES[way.means]
 
 
-def _warn_of_double_scrapes(finder: WayFinder, key: WorkloadKey, gateway: Gateway) -> Iterator[Problem]:
+def _warn_of_double_scrapes(finder: InboundFinder, key: WorkloadKey, gateway: Gateway) -> Iterator[Problem]:
     """Warn of the monitors in the cluster. Those of the source are published with a narrower selector."""
     labels = mapping(gateway.backend_metadata.get("labels"))
     if gateway.backend is not Backend.SERVICE or not gateway.backends:

@@ -24,10 +24,10 @@ from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_obj
 from gitops_rollout.passthrough.references import read_links
 from gitops_rollout.passthrough.ways_in import (
     ROUTING_KINDS,
-    Means,
+    InboundFinder,
+    InboundKind,
+    InboundPath,
     SenderIndex,
-    WayFinder,
-    WayIn,
     selects,
 )
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -103,7 +103,9 @@ def read_sender(key: ObjectKey, manifest: Object, file: str = "", document: int 
     )
 
 
-def list_senders(finder: WayFinder, exposure: Exposure, after: Exposure | None = None) -> Iterator[Sender]:
+def list_senders(
+    finder: InboundFinder, exposure: Exposure, after: Exposure | None = None
+) -> Iterator[Sender]:
     """Yield the selecting objects beside a workload, and all ways to its backends that `after` lacks."""
     for index in finder.indexes:
         for key, value in index.list_selecting(_SELECTING_KINDS, finder.namespace, exposure.pods):
@@ -117,7 +119,7 @@ def list_senders(finder: WayFinder, exposure: Exposure, after: Exposure | None =
         yield from _list_subsets(index, finder.namespace, exposure, after or exposure)
     removed = finder.without_followed(exposure.generated - (after or Exposure()).generated)
     for way in finder.to(removed, are_removed=after is not None):
-        if way.means is not Means.EXPOSED:
+        if way.means is not InboundKind.EXPOSED:
             yield _sender_of(way, finder.namespace)
 
 
@@ -135,7 +137,7 @@ def _list_subsets(index: SenderIndex, namespace: str, before: Exposure, after: E
                 yield Sender(key, (labels,), frozenset(), *index.locate(key), key.namespace != namespace)
 
 
-def _sender_of(way: WayIn, namespace: str) -> Sender:
+def _sender_of(way: InboundPath, namespace: str) -> Sender:
     return Sender(
         way.origin,
         (),
@@ -143,7 +145,7 @@ def _sender_of(way: WayIn, namespace: str) -> Sender:
         way.file,
         way.document,
         is_elsewhere=way.origin.namespace not in ("", namespace),
-        mention=way.place if way.means is Means.DNS else "",
+        mention=way.place if way.means is InboundKind.DNS else "",
     )
 
 
@@ -302,7 +304,7 @@ class SelectorForecast:
         old_text = earlier.specs[key].text
         new_text = self.source.specs[key].text
         followed = forecast_followed(self.source, key, gateway, (old_text, new_text)) if renames else ()
-        finder = WayFinder(indexes, key.namespace, replaced_objects(self.source, key), gateway, followed)
+        finder = InboundFinder(indexes, key.namespace, replaced_objects(self.source, key), gateway, followed)
         before = exposure_of(old_text, key, _NO_LABELS)
         unrenamed = exposure_of(new_text, key, _NO_LABELS)
         new = renamed_exposure(new_text, key, f"new-{key.name}") if renames else unrenamed

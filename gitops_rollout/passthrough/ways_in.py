@@ -1,7 +1,7 @@
 """Find the ways by which requests reach a workload, from any namespace.
 
-A "backend" is a Service or an InferencePool in the workload's namespace, as (kind, name). A way in is a route
-or a caller that names a backend, or a Service that is exposed outside the cluster.
+A "backend" is a Service or an InferencePool in the workload's namespace, as (kind, name). An inbound path is
+a route or a caller that names a backend, or a Service that is exposed outside the cluster.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -108,7 +108,7 @@ class SenderIndex:
         services = {ref for key in objects for ref in called_services(objects[key], key.namespace)}
         return {service: [way.origin for way in self.find_callers(service)] for service in services}
 
-    def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator["WayIn"]:
+    def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator["InboundPath"]:
         """Yield the objects that mention a Service's address.
 
         If a rollout removes it, a caller without replicas counts too, and so does a less certain mention.
@@ -119,9 +119,9 @@ class SenderIndex:
                 value = without(value, ("spec",))  # its backends are typed references
             counts = is_removed or at(value, "spec", "replicas") != 0
             if counts and (place := find_mention(value, key.namespace, service, is_unique=is_removed)):
-                yield WayIn(key, service, Means.DNS, *self.locate(key), place)
+                yield InboundPath(key, service, InboundKind.DNS, *self.locate(key), place)
 
-    def find_calling_workloads(self, service: Ref) -> Iterator["WayIn"]:
+    def find_calling_workloads(self, service: Ref) -> Iterator["InboundPath"]:
         """Yield the workloads whose spec mentions the address of a Service that a rollout removes."""
         if self.source is None:
             return
@@ -133,7 +133,7 @@ class SenderIndex:
             )
             if place := find_mention(value, key.namespace, service, is_unique=True):
                 origin = ObjectKey(key.namespace, "", key.kind, key.name)
-                yield WayIn(origin, service, Means.DNS, spec.file, spec.document, place)
+                yield InboundPath(origin, service, InboundKind.DNS, spec.file, spec.document, place)
 
     @cached_property
     def words(self) -> WordIndex[ObjectKey]:
@@ -167,7 +167,7 @@ def is_kept_by_user(live: Object) -> bool:
     )
 
 
-class Means(Enum):
+class InboundKind(Enum):
     ROUTE = auto()
     MIRROR = auto()
     DNS = auto()
@@ -175,10 +175,10 @@ class Means(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class WayIn:
+class InboundPath:
     origin: ObjectKey
     backend: Ref
-    means: Means
+    means: InboundKind
     file: str
     """Empty if it was read from the cluster."""
     document: int
@@ -196,10 +196,10 @@ class WayIn:
     def action(self) -> str:
         backend = f"{self.backend.kind} {self.backend.name}"
         return {
-            Means.ROUTE: f"sends requests to {backend}",
-            Means.MIRROR: f"mirrors requests to {backend}",
-            Means.DNS: f"calls {backend} by its DNS name",
-            Means.EXPOSED: "takes requests from outside the cluster",
+            InboundKind.ROUTE: f"sends requests to {backend}",
+            InboundKind.MIRROR: f"mirrors requests to {backend}",
+            InboundKind.DNS: f"calls {backend} by its DNS name",
+            InboundKind.EXPOSED: "takes requests from outside the cluster",
         }[self.means]
 
     def problem(self, code: str, message: str) -> Problem:
@@ -207,8 +207,8 @@ class WayIn:
 
 
 @dataclass(frozen=True, slots=True)
-class WayFinder:
-    """Looks up the ways into one workload. An object in Git and in the cluster counts in both versions."""
+class InboundFinder:
+    """Finds one workload's inbound paths. An object in Git and in the cluster counts in both versions."""
 
     indexes: Sequence[SenderIndex]
     namespace: str
@@ -234,7 +234,7 @@ class WayFinder:
         """Return whether any backend or route of the user's leads to a revision."""
         return bool(self.selecting(exposure.pods)) or any(self.to(exposure.generated, are_removed=True))
 
-    def to(self, backends: Iterable[BackendName], *, are_removed: bool = False) -> Iterator[WayIn]:
+    def to(self, backends: Iterable[BackendName], *, are_removed: bool = False) -> Iterator[InboundPath]:
         """Yield the ways to some backends. Those that a rollout removes are searched for in every spec."""
         targets = [Ref(kind, self.namespace, name) for kind, name in sorted(backends)]
         for index in self.indexes:
@@ -246,22 +246,24 @@ class WayFinder:
                 key = ObjectKey(self.namespace, "", target.kind, target.name)
                 spec = mapping(at(index.references.objects.get(key), "spec"))
                 if spec.get("type") in ("LoadBalancer", "NodePort") or spec.get("externalIPs"):
-                    yield WayIn(key, target, Means.EXPOSED, *index.locate(key))
+                    yield InboundPath(key, target, InboundKind.EXPOSED, *index.locate(key))
 
-    def _find_routes(self, index: SenderIndex, targets: Sequence[Ref]) -> Iterator[WayIn]:
+    def _find_routes(self, index: SenderIndex, targets: Sequence[Ref]) -> Iterator[InboundPath]:
         found = [reference for target in targets for reference in index.references.to(target)]
         for reference in found:
             origin = reference.origin
             if reference.relation is not Relation.BACKEND or origin.kind not in (*ROUTING_KINDS, "Service"):
                 continue
             route = index.references.objects[origin]
-            means = Means.DNS if origin.kind == "Service" else Means.ROUTE
+            means = InboundKind.DNS if origin.kind == "Service" else InboundKind.ROUTE
             if {"requestMirror", "mirror", "mirrors"}.intersection(reference.path):
-                means = Means.MIRROR  # a generated route copies it
+                means = InboundKind.MIRROR  # a generated route copies it
             elif self._is_replaced(reference, route):
                 continue
             percent = _share_of_rule(route, reference, found)
-            yield WayIn(origin, reference.target, means, *index.locate(origin), reference.place, percent)
+            yield InboundPath(
+                origin, reference.target, means, *index.locate(origin), reference.place, percent
+            )
 
     def _is_replaced(self, reference: Reference, route: Object) -> bool:
         if reference.origin not in self.replaced:

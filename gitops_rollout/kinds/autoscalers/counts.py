@@ -35,11 +35,15 @@ def with_observed_of(controls: Object, other: Object) -> Object:
 
 
 def with_own_totals(controls: Object, revision: str, counts: Thresholds) -> Object:
-    """Record the observed counts in stable's replicas, where the others are in those of another size."""
+    """Record how many of its own replicas a revision has, if they differ in size from the new revision's.
+
+    If stable runs 4 workers with two GPUs each, and the new ones have one, the observed count is 8. Stable's
+    own total is 4.
+    """
     return {**controls, _OWN_KEY: {revision: dict(counts)}} if counts else without(controls, (_OWN_KEY,))
 
 
 def with_own_observed_counts(controls: Object, revision: str) -> Object:
-    """Return the controls with the observed counts in a revision's own replicas."""
+    """Return the controls with a revision's own totals in place of the observed counts."""
     own = mapping(mapping(controls.get(_OWN_KEY)).get(revision)) if _OWN_KEY in controls else None
     return {**controls, _KEY: {**mapping(controls.get(_KEY)), **own}} if own else controls

@@ -15,7 +15,7 @@ from gitops_rollout.passthrough.attachments.successors import Successor, Success
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import OBJECTIVE, Ref
 from gitops_rollout.passthrough.selectors import replaced_objects
-from gitops_rollout.passthrough.ways_in import SenderIndex, WayFinder
+from gitops_rollout.passthrough.ways_in import InboundFinder, SenderIndex
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
@@ -59,7 +59,7 @@ def warn_of_split(source: Source, objectives: Objectives) -> Iterator[Problem]:
         yield Problem(file=file, code=OBJECTIVE_ON_ONE_POOL, message=message)
 
 
-def warn_of_other_routes(finder: WayFinder, objectives: Objectives) -> Iterator[Problem]:
+def warn_of_other_routes(finder: InboundFinder, objectives: Objectives) -> Iterator[Problem]:
     """Warn of each route that still leads to the user's pool when its objectives have left it."""
     for pool, keys in objectives.items():
         named = set()
@@ -81,7 +81,7 @@ def forecast_objectives(
     successors = SuccessorFinder(key, source.passthrough.neighbours(key.namespace)).forecast(gateway)
     objectives = find_objectives(written, successors)
     yield from warn_of_split(source, objectives)
-    finder = WayFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
+    finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
     yield from warn_of_other_routes(finder, objectives)
 
 

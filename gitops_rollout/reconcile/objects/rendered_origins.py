@@ -1,8 +1,12 @@
-"""Keep Helm's controller and Argo CD away from a release that the pipeline renders.
+"""Keep Flux and Argo CD from installing a chart that the pipeline renders itself.
 
-A HelmRelease or Application that was passed on before its opt-in stays published, but stopped: pruning it
-would uninstall the release. One that loses its opt-in is not passed on while its workloads are published,
-because it would install a second copy. A CRD that Flux would not upgrade stays as published.
+A HelmRelease or Application opts in when a ChartRelease names it. Three cases need care:
+
+- It was published before it opted in. It stays published, but suspended, because pruning it would uninstall
+  the release.
+- Its ChartRelease is removed. It is not published again while the chart's workloads are, because it would
+  install a second copy.
+- The chart changes a CRD that Flux would not upgrade. That CRD stays as published.
 """
 
 from dataclasses import replace

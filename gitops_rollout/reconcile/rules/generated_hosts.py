@@ -10,14 +10,16 @@ from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
-from gitops_rollout.passthrough.ways_in import WayFinder, is_kept_by_user
+from gitops_rollout.passthrough.ways_in import InboundFinder, is_kept_by_user
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.rollout.state.model import State
 
 _API_VERSIONS = {"Ingress": "networking.k8s.io/v1", "VirtualService": "networking.istio.io/v1beta1"}
 
 
-def warn_of_generated_hosts(state: State, finder: WayFinder, observer: ClusterReader) -> Iterator[Problem]:
+def warn_of_generated_hosts(
+    state: State, finder: InboundFinder, observer: ClusterReader
+) -> Iterator[Problem]:
     """Yield a warning for each such host that none of the user's own objects serves."""
     addresses = {service.name for service in state.followed_services if service.owned}
     if not addresses:

@@ -9,14 +9,14 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.passthrough.followed_services import describe_keeping, list_addresses
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
-from gitops_rollout.passthrough.ways_in import WayFinder
+from gitops_rollout.passthrough.ways_in import InboundFinder
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 
 def warn_of_lost_addresses(
-    source: Source, kind: Kind, key: WorkloadKey, plan: Plan, finder: WayFinder
+    source: Source, kind: Kind, key: WorkloadKey, plan: Plan, finder: InboundFinder
 ) -> Iterator[Problem]:
     """Yield a warning for each object that still uses the Service of the workload's original object."""
     state = plan.state

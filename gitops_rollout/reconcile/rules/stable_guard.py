@@ -20,7 +20,7 @@ from gitops_rollout.passthrough.deployment_names import _find_targeting
 from gitops_rollout.passthrough.followed_services import forecast_under, list_addresses
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector
-from gitops_rollout.passthrough.ways_in import WayFinder
+from gitops_rollout.passthrough.ways_in import InboundFinder
 from gitops_rollout.reconcile.rules.generated_hosts import warn_of_generated_hosts
 from gitops_rollout.reconcile.rules.growth import find_stalled_objects, growth_record_of
 from gitops_rollout.reconcile.rules.lost_addresses import warn_of_lost_addresses
@@ -73,7 +73,7 @@ def guard_stable(
     return replace(planned, notes=(*planned.notes, *notes), targets=found.targets)
 
 
-def _with_future_services(snapshot: GitView, found: RevisionTargets) -> WayFinder:
+def _with_future_services(snapshot: GitView, found: RevisionTargets) -> InboundFinder:
     """Add the Services that will follow the next rollout. Between rollouts, the state lists only some."""
     state = found.plan.state
     stable = found.plan.history.get(state.stable)

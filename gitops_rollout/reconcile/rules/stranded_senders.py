@@ -22,7 +22,7 @@ from gitops_rollout.passthrough import pod_selectors, selectors
 from gitops_rollout.passthrough.edits.finder import key_of_kept
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector, find_stale, read_own_selectors
-from gitops_rollout.passthrough.ways_in import WayFinder, is_kept_by_user
+from gitops_rollout.passthrough.ways_in import InboundFinder, is_kept_by_user
 from gitops_rollout.reconcile.objects.published_senders import read_kept_objects
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader, GitView
 from gitops_rollout.revision.record import LABEL_DOMAIN, Revision
@@ -97,10 +97,10 @@ def check_senders(
     return SenderCheck(tuple(by_key.values()), reads_cluster, tuple(unreadable), stale)
 
 
-def build_finder(snapshot: GitView, key: WorkloadKey, state: State, live: LiveSenders) -> WayFinder:
+def build_finder(snapshot: GitView, key: WorkloadKey, state: State, live: LiveSenders) -> InboundFinder:
     replaced = _replaced_objects(snapshot.source, key, state)
     followed = {service.name for service in state.followed_services}
-    return WayFinder(
+    return InboundFinder(
         (snapshot.senders, *live.indexes), key.namespace, replaced, wanted_route(state), followed
     )
 

@@ -16,7 +16,7 @@ from gitops_rollout.kinds.registry import renamed_exposure
 from gitops_rollout.passthrough.bypasses import serving_part
 from gitops_rollout.passthrough.followed_services import describe_keeping, list_addresses
 from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED, Stranded, _sender_of
-from gitops_rollout.passthrough.ways_in import Means, WayFinder, WayIn
+from gitops_rollout.passthrough.ways_in import InboundFinder, InboundKind, InboundPath
 from gitops_rollout.reconcile.rules.stranded_senders import predict_pods
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.allocation.publish import with_confirmed_split
@@ -37,7 +37,7 @@ class RevisionTargets:
     kind: Kind
     key: WorkloadKey
     plan: Plan
-    finder: WayFinder
+    finder: InboundFinder
 
     @cached_property
     def _revisions(self) -> list[Revision]:
@@ -111,7 +111,7 @@ class RevisionTargets:
         return {backend: value for backend, value in own.items() if backend not in other}
 
     @cached_property
-    def _ways_to_outgoing(self) -> list[WayIn]:
+    def _ways_to_outgoing(self) -> list[InboundPath]:
         """The ways that reach only the revision which is leaving, and that the user can move."""
         state = self.plan.state
         if not state.graphs or len(self._revisions) < 2:
@@ -137,7 +137,7 @@ class RevisionTargets:
         """Yield each use of the outgoing revision, with a warning if it needs an edit now."""
         state = self.plan.state
         outgoing = state.stable if state.offered else state.candidate or ""
-        ways: dict[ObjectKey, WayIn] = {}
+        ways: dict[ObjectKey, InboundPath] = {}
         for way in sorted(self._ways_to_outgoing, key=lambda way: -way.percent):
             ways.setdefault(way.origin, way)
         for way in ways.values():
@@ -154,10 +154,10 @@ class RevisionTargets:
             warning = way.problem(LAST_PODS_SELECTED, f"{way.name} {way.action}, so {effect}. {remedy}")
             yield TargetUse(outgoing, way.percent, hold), warning if way.percent > limit else None
 
-    def _calls_address(self, way: WayIn) -> bool:
+    def _calls_address(self, way: InboundPath) -> bool:
         """Return whether a way uses an address of stable that a Service route would keep working."""
         addresses = {*list_addresses(self.kind, self.key, self._revisions[0].text), *self.finder.followed}
-        is_call = way.means in (Means.DNS, Means.EXPOSED)
+        is_call = way.means in (InboundKind.DNS, InboundKind.EXPOSED)
         return is_call and self.plan.state.offered is not None and way.backend.name in addresses
 
     def find_address_callers(self) -> Iterator[Stranded]:
@@ -167,14 +167,14 @@ class RevisionTargets:
             cause = f"{way.action}, which no route switches to the new revision"
             yield Stranded(_sender_of(way, self.key.namespace), cause, describe_keeping(way.backend.name))
 
-    def _describe_edit(self, way: WayIn, outgoing: str, limit: int) -> str:
+    def _describe_edit(self, way: InboundPath, outgoing: str, limit: int) -> str:
         other = next((str(target) for target in self.targets if target.revision != outgoing), "stable")
         if self._calls_address(way):
             retry = (
                 ". Abort and retry the rollout for that to take effect" if self.plan.state.candidate else ""
             )
             return describe_keeping(way.backend.name) + retry
-        if way.means is not Means.ROUTE:
+        if way.means is not InboundKind.ROUTE:
             return "Let it use the gateway or a Service that selects both revisions, or remove it"
         if limit:
             return f"Give at least {100 - limit}% of the weight at {way.place} to {other}, once that is ready"

@@ -37,11 +37,11 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
             builder if revisions_known else handle_candidate_edits(inputs, published, builder, trusted=False)
         )
         rolled_back = _roll_back_if_wanted(inputs, edited, revisions_known=revisions_known)
-        # A rollback has just begun or is under way: move its traffic, then recompute (`hold`) the partition
+        # A rollback has just begun or is under way: move its traffic, then recompute the partition
         # and the replica counts.
         is_draining = edited.state.is_draining or edited.state.published.has_traffic
         if rolled_back is not edited or (edited.rolling_back and is_draining):
-            builder = strategy_of(inputs.kind).hold(
+            builder = strategy_of(inputs.kind).update_replicas(
                 inputs, draining.drain_abandoned_candidate(inputs, rolled_back)
             )
         builder = (

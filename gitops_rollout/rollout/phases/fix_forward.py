@@ -37,6 +37,6 @@ def may_replace_load(inputs: PlanInput, builder: PlanBuilder) -> bool:
 
 def can_take_place(inputs: PlanInput, offering: PlanBuilder) -> bool:
     """Return whether the offered revision needs no more of stable than the candidate does."""
-    state = strategy_of(inputs.kind).hold(inputs, offering).state
+    state = strategy_of(inputs.kind).update_replicas(inputs, offering).state
     graph = state.graph(state.offered)
     return graph is not None and not graph.workers and (graph.stopsStable or state.is_waking)

@@ -36,5 +36,5 @@ def _with_current_counts(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
 
 def update_capacity_and_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Update the partitions and replica counts for the current step, then the pools."""
-    builder = strategy_of(inputs.kind).hold(inputs, _with_current_counts(inputs, builder))
+    builder = strategy_of(inputs.kind).update_replicas(inputs, _with_current_counts(inputs, builder))
     return pool_lifecycle.update_pools(inputs, builder)

@@ -31,7 +31,7 @@ class RolloutStrategy(Protocol):
         """Whether both revisions share one object, so that a replica gained by one is lost by the other."""
         ...
 
-    def hold(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    def update_replicas(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         """Compute the partition and replica counts to publish, in any phase of the rollout."""
         ...
 
@@ -84,7 +84,7 @@ class RolloutStrategy(Protocol):
         """Return the candidate's percentage of traffic, assuming that its published replicas all serve."""
         ...
 
-    def shows(
+    def read_published_partition(
         self, inputs: PlanInput, builder: PlanBuilder, shown: Object
     ) -> tuple[Thresholds, Object] | None:
         """Read the partition from an object on the output branch, with the controls that would render it.
@@ -111,7 +111,7 @@ class RolloutStrategy(Protocol):
         """Return the controls of an object that both revisions share."""
         ...
 
-    def kept(self, seen: Observation) -> bool:
+    def honours_partition(self, seen: Observation) -> bool:
         """Return whether the cluster is known to honour the partition field. Only a graph must check."""
         ...
 
@@ -123,14 +123,16 @@ class RolloutStrategy(Protocol):
         """Describe what happens to the candidate's replicas when the partition is raised."""
         ...
 
-    def mixed(self, kind: Kind, builder: PlanBuilder, new: Spec, after: Policy | None) -> Iterator[Problem]:
+    def find_mixing_problems(
+        self, kind: Kind, builder: PlanBuilder, new: Spec, after: Policy | None
+    ) -> Iterator[Problem]:
         """Yield a problem for each change in `new` that would serve requests together with stable's pods.
 
         `after` is the policy that comes with `new`, or None for the current one.
         """
         ...
 
-    def mixes(self, inputs: PlanInput, builder: PlanBuilder, revision: str) -> str:
+    def why_revisions_mix(self, inputs: PlanInput, builder: PlanBuilder, revision: str) -> str:
         """Explain why a recorded revision cannot share one object with stable. Return "" if it can."""
         ...
 

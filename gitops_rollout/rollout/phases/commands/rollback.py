@@ -57,8 +57,9 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
             f"--now only returns to the last {plural(window, 'stable revision')} (rollbackWindow), and "
             f"{target.id} {cause}: leave out --now, and merge its gates"
         )
-    # `mixes` explains why the target cannot run next to stable in one object.
-    return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).mixes(inputs, builder, target.id)
+    return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).why_revisions_mix(
+        inputs, builder, target.id
+    )
 
 
 def _why_nothing_to_undo(inputs: PlanInput, state: State) -> str:

@@ -66,8 +66,8 @@ def handle_candidate_edits(
         builder = builder.with_published(
             lowest=encode_partition(lowest_partition(state.lowest_partition, *partitions))
         )
-    # `shows` reads the partition and controls from the newest version; None if it is not the candidate's.
-    edited = strategy.shows(inputs, builder, versions[0]) if trusted else None
+    # None if the newest version is not the candidate's.
+    edited = strategy.read_published_partition(inputs, builder, versions[0]) if trusted else None
     if edited is None:
         return builder
     partition, controls = edited

@@ -94,8 +94,8 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
             )
     # Edits that arrive with an outdated gate, a revert or a damaged rollout file never count as approval.
     trusted = merge in {MergeOutcome.UNTOUCHED, MergeOutcome.FRESH} and not published.recovery_reason
-    # Nor do they unless the cluster is known to honour the partition field (`kept`).
-    trusted = trusted and strategy.kept(inputs.observation)
+    # Nor do they unless the cluster is known to honour the partition field.
+    trusted = trusted and strategy.honours_partition(inputs.observation)
     return candidate_edits.handle_candidate_edits(inputs, published, builder, trusted=trusted)
 
 

@@ -160,7 +160,7 @@ def _is_accepted(inputs: PlanInput, builder: PlanBuilder, revision: Revision) ->
     controls = state.accepted.controls
     spec = builder.history.spec(inputs.key, revision.text, controls, revision.config_maps)
     stable = builder.history[state.stable]
-    mixes_revisions = tuple(strategy_of(kind).mixed(kind, builder, spec, builder.policy))
+    mixes_revisions = tuple(strategy_of(kind).find_mixing_problems(kind, builder, spec, builder.policy))
     return not mixes_revisions and not tuple(kind.check_update(stable.text, controls, spec))
 
 

@@ -60,10 +60,9 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
         policy is None or builder.state.candidate is not None or graphs.stable_borrows_workers(builder.state)
     )
     kind = inputs.kind if policy is None or strategy_frozen else inputs.kind.under(policy.strategy)
-    # `mixed` finds changes that would make new pods serve requests together with stable's.
     refused = (
         *kind.check_update(stable.text, builder.state.accepted.controls, spec),
-        *strategy_of(kind).mixed(kind, builder, spec, policy),
+        *strategy_of(kind).find_mixing_problems(kind, builder, spec, policy),
     )
     if refused:
         # The last accepted spec stays in effect, and its rollout continues only through merges.

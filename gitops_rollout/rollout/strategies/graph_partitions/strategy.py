@@ -29,7 +29,7 @@ from gitops_rollout.rollout.strategies.in_place_update.strategy import InPlaceUp
 class GraphPartitions(InPlaceUpdate):
     """Both revisions in one graph, with a partition per component that counts the replicas on stable."""
 
-    def hold(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    def update_replicas(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return partition.update_partition(inputs, builder, ends_at_floor=False)
 
     def requests_first(
@@ -55,7 +55,7 @@ class GraphPartitions(InPlaceUpdate):
     def controls_to_render(self, kind: Kind, state: State) -> Object:
         return partitions.controls_to_render(kind, state)
 
-    def kept(self, seen: Observation) -> bool:
+    def honours_partition(self, seen: Observation) -> bool:
         return partitions.is_rollout_field_kept(seen)
 
     def withheld(self, seen: Observation, state: State, gate: Gate | None) -> str:
@@ -64,10 +64,12 @@ class GraphPartitions(InPlaceUpdate):
     def taken_back(self, _kind: Kind, _controls: Object) -> str:
         return "replicas of the candidate go back to stable"
 
-    def mixed(self, kind: Kind, builder: PlanBuilder, new: Spec, after: Policy | None) -> Iterator[Problem]:
+    def find_mixing_problems(
+        self, kind: Kind, builder: PlanBuilder, new: Spec, after: Policy | None
+    ) -> Iterator[Problem]:
         return partitions.mixed_revision_problems(kind, builder, new, after)
 
-    def mixes(self, inputs: PlanInput, builder: PlanBuilder, revision: str) -> str:
+    def why_revisions_mix(self, inputs: PlanInput, builder: PlanBuilder, revision: str) -> str:
         return partitions.why_revisions_mix(inputs.kind, inputs.key, builder, revision)
 
     def explain(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

@@ -32,7 +32,7 @@ class InPlaceUpdate:
 
     one_object: bool = True
 
-    def hold(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    def update_replicas(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return partition.update_partition(inputs, builder, ends_at_floor=True)
 
     def requests_first(
@@ -79,7 +79,7 @@ class InPlaceUpdate:
     def share(self, _kind: Kind, _history: History, state: State) -> int:
         return state.published.traffic_percent
 
-    def shows(
+    def read_published_partition(
         self, inputs: PlanInput, builder: PlanBuilder, shown: Object
     ) -> tuple[Thresholds, Object] | None:
         controls = builder.state.accepted.controls
@@ -101,7 +101,7 @@ class InPlaceUpdate:
     def controls_to_render(self, kind: Kind, state: State) -> Object:
         return kind.raise_unavailable(state.accepted.controls, state.unplacedStable)
 
-    def kept(self, _seen: Observation) -> bool:
+    def honours_partition(self, _seen: Observation) -> bool:
         return True
 
     def withheld(self, _seen: Observation, _state: State, _gate: Gate | None) -> str:
@@ -110,12 +110,12 @@ class InPlaceUpdate:
     def taken_back(self, kind: Kind, controls: Object) -> str:
         return f"updated replicas stay on the candidate {kind.guarantees(controls).candidate_lifetime}"
 
-    def mixed(
+    def find_mixing_problems(
         self, _kind: Kind, _builder: PlanBuilder, _new: Spec, _after: Policy | None
     ) -> Iterator[Problem]:
         return iter(())
 
-    def mixes(self, _inputs: PlanInput, _builder: PlanBuilder, _revision: str) -> str:
+    def why_revisions_mix(self, _inputs: PlanInput, _builder: PlanBuilder, _revision: str) -> str:
         return ""
 
     def explain(self, _inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

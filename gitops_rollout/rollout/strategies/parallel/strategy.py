@@ -25,7 +25,7 @@ class Parallel(InPlaceUpdate):
 
     one_object: bool = False
 
-    def hold(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    def update_replicas(self, inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return lifecycle.update_graphs(inputs, builder)
 
     def requests_first(
@@ -63,7 +63,7 @@ class Parallel(InPlaceUpdate):
     def share(self, kind: Kind, history: History, state: State) -> int:
         return with_confirmed_split(kind, history, state).published.traffic_percent
 
-    def shows(
+    def read_published_partition(
         self, inputs: PlanInput, builder: PlanBuilder, shown: Object
     ) -> tuple[Thresholds, Object] | None:
         return manual_edits.read_edited_partition(inputs, builder, shown)
