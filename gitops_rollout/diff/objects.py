@@ -30,6 +30,7 @@ from gitops_rollout.passthrough.edits.forecast import EditForecast
 from gitops_rollout.passthrough.normalization import normalize, normalize_quantities
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.semantics.alignment import align, join_item, note_option
 from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.semantics.paths import join_change_path
 from gitops_rollout.source.config_maps import config_map_key
@@ -268,17 +269,19 @@ class _MaskedValue:
 def _differences(old: _MaskedValue, new: _MaskedValue, path: str) -> Iterator[FieldChange]:
     if forms_equal(old.compared, new.compared):
         return
-    before, after = _children(old, new, path)
-    nested = [
-        change
-        for child in merged_keys(before, after)
-        for change in _differences(before.get(child, _MaskedValue()), after.get(child, _MaskedValue()), child)
-    ]
+    children = _children(old, new, path)
+    if children is None:
+        nested = [*_align_elements(old.elements(), new.elements(), path)]
+    else:
+        before, after = children
+        nested = []
+        for child in merged_keys(before, after):
+            nested += _differences(before.get(child, _MaskedValue()), after.get(child, _MaskedValue()), child)
     yield from nested or [FieldChange(path, old.shown, new.shown)]
 
 
-def _children(old: _MaskedValue, new: _MaskedValue, path: str) -> list[dict[str, _MaskedValue]]:
-    """Key the parts of both values by path: list elements by name, or by index in lists of equal length."""
+def _children(old: _MaskedValue, new: _MaskedValue, path: str) -> list[dict[str, _MaskedValue]] | None:
+    """Key the parts of both values by path; None unless they are mappings, or lists with unique names."""
     if all(isinstance(side.compared, dict | None) for side in (old, new)):
         return [
             {join_change_path(path, key): member for key, member in side.members().items()}
@@ -286,12 +289,23 @@ def _children(old: _MaskedValue, new: _MaskedValue, path: str) -> list[dict[str,
         ]
     lists = old.elements(), new.elements()
     names = [[text(at(element.shown, "name")) for element in side] for side in lists]
-    uniquely_named = all(side and all(side) and len(set(side)) == len(side) for side in names)
-    if not uniquely_named:
-        if len(lists[0]) != len(lists[1]):
-            return [{}, {}]
-        names = [list(map(str, range(len(side)))) for side in lists]
+    if not all(side and all(side) and len(set(side)) == len(side) for side in names):
+        return None
     return [
         {f"{path}[{name}]": element for name, element in zip(keys, side, strict=True)}
         for keys, side in zip(names, lists, strict=True)
     ]
+
+
+def _align_elements(old: list[_MaskedValue], new: list[_MaskedValue], path: str) -> Iterator[FieldChange]:
+    if not old or not new:
+        return
+    before, after = ([element.shown for element in side] for side in (old, new))
+    for was, now in align([element.compared for element in old], [element.compared for element in new]):
+        if not now:
+            yield FieldChange(f"{path}[{was.start}]", join_item(before[was.start : was.stop]), None)
+        elif not was:
+            yield FieldChange(f"{path}[{now.start}]", None, join_item(after[now.start : now.stop]))
+        else:
+            for change in _differences(old[was.start], new[now.start], f"{path}[{now.start}]"):
+                yield replace(change, note=note_option(before[: was.start], after[: now.start]))

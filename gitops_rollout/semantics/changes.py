@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.text.masking import mask_pair
+from gitops_rollout.semantics.alignment import align, join_item, note_option
 from gitops_rollout.semantics.canonical import canonical_bytes, canonicalize, forms_equal
 from gitops_rollout.semantics.go_types import Table, TypeRef
 from gitops_rollout.semantics.paths import join_change_path
@@ -125,7 +126,7 @@ class _Comparison:
         if old_names is not None and new_names is not None:
             yield from self._by_name(pair, element_type, path, (old_names, new_names))
         else:
-            yield from self._by_position(pair, element_type, path)
+            yield from self._by_content(pair, element_type, path)
 
     def _index_by_name(self, forms: list[Json], element_type: TypeRef) -> dict[str, int] | None:
         """Return the position of each element by name; None unless every element has a unique name."""
@@ -151,33 +152,22 @@ class _Comparison:
         if [name for name in old if name in new] != [name for name in new if name in old]:
             yield FieldChange(path, list(old), list(new), ORDER)
 
-    def _by_position(self, pair: _Pair, element_type: TypeRef, path: str) -> Iterator[FieldChange]:
-        """Skip the common prefix and suffix, then compare the remaining elements pairwise."""
-        old, new = sequence(pair.old_form), sequence(pair.new_form)
-        head = _common_prefix_length(old, new)
-        tail = _common_prefix_length(old[head:][::-1], new[head:][::-1])
-        old_end, new_end = len(old) - tail, len(new) - tail
-        paired_end = min(old_end, new_end)
-        # Between the common ends, positions that both lists have are changes. Any left over in the old list
-        # are removals, and in the new list additions: [a, b, c, z] -> [a, x, z] changes b and removes c.
-        for index in range(head, paired_end):
-            flag = _flag_note(sequence(pair.old)[:index], sequence(pair.new)[:index])
-            for change in self.walk(pair.item(index, index), element_type, f"{path}[{index}]"):
-                yield replace(change, note=change.note or flag)
-        for index in range(paired_end, old_end):
-            yield FieldChange(
-                f"{path}[{index}]", _null_as_zero(sequence(pair.old)[index], element_type), None
-            )
-        for index in range(paired_end, new_end):
-            yield FieldChange(
-                f"{path}[{index}]", None, _null_as_zero(sequence(pair.new)[index], element_type)
-            )
-
-
-def _flag_note(old: list[Json], new: list[Json]) -> str:
-    """Return a note such as `after --port` if the same option precedes an argument on both sides."""
-    before = old[-1] if old and new and old[-1] == new[-1] else None
-    return f"after {before}" if isinstance(before, str) and before.startswith("-") else ""
+    def _by_content(self, pair: _Pair, element_type: TypeRef, path: str) -> Iterator[FieldChange]:
+        """A removed element has its old position in its path, and any other its new one."""
+        old, new = (
+            [_null_as_zero(element, element_type) for element in sequence(side)]
+            for side in (pair.old, pair.new)
+        )
+        for was, now in align(sequence(pair.old_form), sequence(pair.new_form)):
+            if not now:
+                yield FieldChange(f"{path}[{was.start}]", join_item(old[was.start : was.stop]), None)
+            elif not was:
+                yield FieldChange(f"{path}[{now.start}]", None, join_item(new[now.start : now.stop]))
+            else:
+                for change in self.walk(
+                    pair.item(was.start, now.start), element_type, f"{path}[{now.start}]"
+                ):
+                    yield replace(change, note=change.note or note_option(old[: was.start], new[: now.start]))
 
 
 def _leaf_change(pair: _Pair, path: str, kind: str) -> FieldChange:
@@ -202,10 +192,3 @@ def _null_as_zero(value: Json, element_type: TypeRef) -> Json:
         return ZERO_FORMS[element_type]
     zeros: Object = {"[]": [], "map": {}, "struct": {}}
     return zeros.get(str(element_type[0]))
-
-
-def _common_prefix_length(left: list[Json], right: list[Json]) -> int:
-    """Count the leading elements that are equal on both sides."""
-    pairs = enumerate(zip(left, right, strict=False))
-    mismatches = (index for index, (a, b) in pairs if not forms_equal(a, b))
-    return next(mismatches, min(len(left), len(right)))

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.changed_lines import list_changed_lines
 from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.masking import mask_text
@@ -39,9 +40,12 @@ def change_line(change: FieldChange) -> str:
 
 
 def change_lines(change: FieldChange) -> list[str]:
-    """Format a change on one line or, for a large value such as a container, as YAML below its path."""
+    """Format a change on one line. A large value, or the changed lines of a script, go below its path."""
     if change.lines:
         return [f"{change.path}: {change.note}", *(f"{BLOCK_INDENT}{line}" for line in change.lines)]
+    old, new = change.old, change.new
+    if isinstance(old, str) and isinstance(new, str) and old != new and "\n" in (old + new).strip():
+        return [f"{change.path}: changed", *(BLOCK_INDENT + line for line in list_changed_lines(old, new))]
     if not any(_needs_block(side) for side in (change.old, change.new)):
         return [change_line(change)]
     note = f" ({change.note})" if change.note else ""

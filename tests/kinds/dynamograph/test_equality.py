@@ -135,7 +135,7 @@ def test_real_graph_has_equal_components_in_both_api_versions() -> None:
     # The example passes one more option to its decode worker than the fixture does.
     assert same == {"Frontend", "VllmPrefillWorker"}
     paths = [change.path for change in KIND.impact(alpha_, beta).changes]
-    assert paths == [f"VllmDecodeWorker/containers[main]/args[{at}]" for at in (4, 5)]
+    assert paths == ["VllmDecodeWorker/containers[main]/args[4]"]
 
 
 @pytest.mark.parametrize(
