@@ -2,8 +2,12 @@
 
 Start with `workloads`, where `compare_workloads` compares two versions of the source (`Side`) and predicts
 what a merge would restart. `objects` does the same for pass-through objects, and `revisions` compares two
-recorded revisions of one workload. `policies` compares two effective policies, and `servers` the model
-servers without one. `new_size` warns of what resized replicas cost a rollout. These are pure.
+recorded revisions of one workload. `policies` compares two effective policies, and `new_size` warns of the
+cost of resized replicas. These are pure.
+
+So are the modules for model servers without a policy. `servers` pairs them, `own_updates` compares one,
+`pod_sets` reads its pods, and `related_objects` finds the objects that it needs. `chart_values` judges a
+release that cannot be rendered. `headline` writes the first line of a comment.
 
 The rest reads local files for `diff` and `validate`. `locations` opens an argument, `read_side` reads it as a
 pass would, and `unread` names what that leaves out. `changed_builds` avoids building what cannot differ, and

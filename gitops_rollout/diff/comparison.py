@@ -4,11 +4,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.diff.changed_builds import read_changed
 from gitops_rollout.diff.hand_over import warn_of_ignored_edits
 from gitops_rollout.diff.locations import Location
 from gitops_rollout.diff.objects import Action, ObjectChange, compare_objects, note_versioned
+from gitops_rollout.diff.pod_sets import Downtime, is_stopped
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.unread import differs, is_unread
 from gitops_rollout.diff.workloads import (
@@ -39,19 +41,29 @@ class Comparison:
     """The files and folders that changed but were not read, each with the reason."""
     unchanged_builds: int
     """The number of overlays and releases that were left out because their inputs are the same."""
+    unrelated: int = 0
+    """The number of changed objects and files that were left out because they concern no model server."""
+
+    @property
+    def disruptive_objects(self) -> list[ObjectChange]:
+        return [
+            change
+            for change in self.objects
+            if self.after.publishes_passthrough or change.site
+            if change.action is Action.REMOVED or change.may_restart
+        ]
 
     @property
     def may_disrupt(self) -> bool:
-        """Return whether something restarts or is removed, or whether that is unknown."""
-        return (
-            any(workload.impact.restarts for workload in self.workloads)
-            or any(
-                (self.after.publishes_passthrough or change.site)
-                and (change.action is Action.REMOVED or change.may_restart)
-                for change in self.objects
-            )
-            or bool(self.not_compared)
-        )
+        """Return whether something restarts, stops or is removed, or whether that is unknown."""
+        return any(
+            workload.impact.restarts or workload.downtime is Downtime.STOPPED for workload in self.workloads
+        ) or bool(self.disruptive_objects or self.not_compared)
+
+    @property
+    def has_nothing_to_report(self) -> bool:
+        has_findings = self.objects or self.errors or self.warnings or self.not_compared
+        return not has_findings and all(workload.has_nothing_to_report for workload in self.workloads)
 
 
 def _join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
@@ -99,7 +111,7 @@ def compare_locations(reader: SideReader, old: Location, new: Location, *, build
         if build_all
         else read_changed(reader, old, new)
     )
-    workloads = list(compare_workloads(before, after))
+    workloads = [_note_stop(workload, after) for workload in compare_workloads(before, after)]
     objects = note_versioned(compare_objects(before.source, after.source), workloads)
     codes = {warning.code for side in (before, after) for warning in side.source.warnings}
     # Plain Secrets were skipped, but the real pipeline may publish them: read both sides again with them.
@@ -132,6 +144,14 @@ def compare_locations(reader: SideReader, old: Location, new: Location, *, build
     return Comparison(
         before.source, after.source, workloads, objects, tuple(errors), warnings, not_compared, len(skipped)
     )
+
+
+def _note_stop(workload: WorkloadComparison, after: Side) -> WorkloadComparison:
+    if workload.impact.verdict is not Verdict.SCALE_ONLY or not workload.old or not workload.new:
+        return workload
+    kind = after.kinds[workload.key.kind]
+    stops = is_stopped(kind.footprint(workload.old, Verdict.NEW), kind.footprint(workload.new, Verdict.NEW))
+    return replace(workload, downtime=Downtime.STOPPED) if stops else workload
 
 
 def _find_changed_unread(before: Side, after: Side, old: Location, new: Location) -> Iterator[Problem]:

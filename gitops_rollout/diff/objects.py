@@ -35,7 +35,7 @@ from gitops_rollout.semantics.canonical import forms_equal
 from gitops_rollout.semantics.paths import join_change_path
 from gitops_rollout.source.config_maps import config_map_key
 from gitops_rollout.source.lint.manifests.unmanaged import is_unmanaged_workload
-from gitops_rollout.source.model_servers import find_server
+from gitops_rollout.source.model_servers import runs_model
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _MAX_FIELDS = 10
@@ -68,6 +68,8 @@ class ObjectChange:
     """The sync object or folder that deploys it, if no pipeline does."""
     values: tuple[Object, Object] | None = None
     """With `site`: both versions, unless they may hold the values of a Secret."""
+    concerns_model: bool = False
+    """A model server without a policy uses it, or gets requests through it."""
 
     @property
     def title(self) -> str:
@@ -117,7 +119,7 @@ def compare_objects(before: Source, after: Source) -> list[ObjectChange]:
             if not before.partly_unreadable and key not in before.refused_objects:
                 changes.append(ObjectChange(key, Action.ADDED))
         elif before.passthrough.digest(key) != after.passthrough.digest(key):
-            fields = _changed_fields(key, before.passthrough[key].value, after.passthrough[key].value)
+            fields = list_changed_fields(key, before.passthrough[key].value, after.passthrough[key].value)
             changes += [ObjectChange(key, Action.CHANGED, fields)] if fields else []
     notes = _notes(before, after, changes)
     noted = (replace(change, note=notes.get(change.key, "")) for change in changes)
@@ -130,18 +132,18 @@ def _note_unmanaged(change: ObjectChange, before: Source, after: Source) -> Obje
         return change
     old, new = (side.passthrough[change.key].value for side in (before, after))
     is_deployment = (change.key.group, change.key.kind) == ("apps", "Deployment")
-    if _shapes_pods(change, old, new) or (not is_deployment and is_unmanaged_workload(new, after.kinds)):
+    if shapes_pods(change, old, new) or (not is_deployment and is_unmanaged_workload(new, after.kinds)):
         return replace(change, note="NOT GATED: all its pods may restart at once", may_restart=True)
     return change
 
 
-def _shapes_pods(change: ObjectChange, old: Object, new: Object) -> bool:
+def shapes_pods(change: ObjectChange, old: Object, new: Object) -> bool:
     """Return whether an edit may replace the pods of a Deployment, or of a model server of any kind."""
     key = change.key
     if (key.group, key.kind) == ("apps", "Deployment"):
         was, now = (at(side, "spec", "template", "metadata", "labels") for side in (old, new))
         return was != now or revision_form(source_text(old)) != revision_form(source_text(new))
-    is_server = key.kind == "ModelBooster" or any(find_server(key, side) for side in (old, new))
+    is_server = any(runs_model(key, side) for side in (old, new))
     return is_server and any(
         field.path.startswith("spec") and not field.path.lower().endswith("replicas")
         for field in change.fields
@@ -231,7 +233,7 @@ def field_line(change: FieldChange) -> str:
     return change_line(FieldChange(change.path, old, new, change.note))
 
 
-def _changed_fields(key: ObjectKey, old: Object, new: Object) -> tuple[FieldChange, ...]:
+def list_changed_fields(key: ObjectKey, old: Object, new: Object) -> tuple[FieldChange, ...]:
     normalized = normalize(old), normalize(new)
     # Masking needs the whole object: an argument is recognised by the flag before it.
     masked = mask_pair(*normalized)
@@ -241,8 +243,12 @@ def _changed_fields(key: ObjectKey, old: Object, new: Object) -> tuple[FieldChan
     ]
     fields = tuple(_differences(sides[0], sides[1], ""))
     if holds_secrets(key):
-        return tuple(FieldChange(field.path, _hidden(field.old), _hidden(field.new)) for field in fields)
+        return tuple(map(hide_values, fields))
     return fields
+
+
+def hide_values(change: FieldChange) -> FieldChange:
+    return FieldChange(change.path, _hidden(change.old), _hidden(change.new))
 
 
 def _hidden(value: Json) -> Json:

@@ -20,6 +20,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.diff.locations import display_name
 from gitops_rollout.diff.new_size import warn_of_new_size
+from gitops_rollout.diff.pod_sets import Downtime
 from gitops_rollout.diff.policies import compare_policies
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.protocol import Kind, RouterOnlyUpdate, TextWithContracts
@@ -293,6 +294,9 @@ class WorkloadComparison:
     """The sync object or folder that deploys it, if no policy governs it."""
     pipeline: str = ""
     """Set if several pipelines were compared."""
+    downtime: Downtime = Downtime.UNKNOWN
+    is_certain: bool = True
+    """False if a restart is only possible, as under an operator whose rules are not known."""
 
     @property
     def has_nothing_to_report(self) -> bool:

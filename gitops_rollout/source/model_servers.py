@@ -2,6 +2,8 @@
 
 An engine's name is not enough: routers, tokenizers, cache servers and web interfaces have it in their images
 and arguments too. A container counts if it starts an engine's server, or leaves that to the engine's image.
+
+A report must miss no server, so `runs_model`, `shows_server` and `names_server` accept weaker signs.
 """
 
 import re
@@ -13,6 +15,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.accelerators import count_accelerators, read_accelerators
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _ENGINES = {
@@ -65,6 +68,28 @@ _SERVING_KINDS = {
     "production-stack.vllm.ai": ("VLLMRuntime",),
 }
 """The kinds that exist to serve models, by API group."""
+_NO_SERVER_KIND = re.compile(
+    r"\w*(Job|Template|Workflow|ServingRuntime|Config|Policy)|Notebook|HelmRelease|Application(Set)?|ResourceSet"
+)
+"""These may hold containers, but keep no pod serving."""
+_HELPER_NAME = re.compile(
+    r"router|gateway|proxy|operator|controller|exporter|sidecar|scheduler|viewer|dashboard|crds?\b|(\b|web)ui\b"
+)
+_MODEL_NAME = re.compile(
+    r"(?<![a-z])(llms?|models?|modelservice|inference|serving|chat|nim|tgi|tei|triton|kubeai|embed\w*|rerank\w*|"
+    r"llama|qwen|mi[sx]tral|gemma|deepseek|granite|gpt|whisper)(?![a-z])"
+)
+_COMMENT = re.compile(r"(?:^| )#.*", re.MULTILINE)
+_NAMING_FIELD = re.compile(r"""\b(image|repository|newName|chart)["']? *[:=] *["']?([^\s"',}]+)""")
+_AMOUNT = re.compile(r"""\.\w+/([\w.-]+)["']? *[:=] *["']?[1-9{$]""")
+_SERVER_KIND = re.compile(
+    r"kind\W+(ModelServing|ModelBooster|DynamoGraphDeployment|\w*ServingRuntime|"
+    + "|".join(kind for kinds in _SERVING_KINDS.values() for kind in kinds)
+    + r")\b(?!\n *(listKind|plural))"
+)
+_MODEL_SETTING = re.compile(
+    r"^ {0,2}model(s|_?name|_?id)?:|\b(model_?ur[il]|storage_?uri):|hf://", re.M | re.I
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,6 +123,45 @@ def find_server(key: ObjectKey, value: Object) -> Server | None:
                 "does, write a RevisionRollout for it",
             )
     return None
+
+
+def runs_model(key: ObjectKey, value: Object) -> bool:
+    """Return whether an object of any kind keeps pods with an engine or a GPU running."""
+    if find_server(key, value) or key.kind == "ModelBooster":
+        return True
+    if _NO_SERVER_KIND.fullmatch(key.kind):
+        return False
+    for container in _list_containers(value.get("spec")):
+        has_engine = is_engine_image(text(container.get("image"))) and not _HELPER.search(_command(container))
+        has_gpu = count_accelerators({"spec": {"containers": [container]}}, {})
+        if has_engine or has_gpu or _name_started_engine(container):
+            return True
+    pods = (at(value, "spec", "template"), value)
+    return any(count_accelerators(pod, {}) for pod in pods)  # through a claim
+
+
+def is_engine_image(image: str) -> bool:
+    """Return whether an image or a chart is an engine's, perhaps rebuilt, as `ollama-ubi` is."""
+    name = image.lower().rpartition("/")[2]
+    return bool(name_image(image)) or (mentions_engine(name.encode()) and not _HELPER_NAME.search(name))
+
+
+def names_server(path: str) -> bool:
+    """Return whether the last part of a path, or the name of a chart or release, suggests a model server."""
+    name = path.lower().rstrip("/").rpartition("/")[2]
+    return is_engine_image(name) or bool(_MODEL_NAME.search(name) and not _HELPER_NAME.search(name))
+
+
+def shows_server(content: bytes) -> bool:
+    """Return whether a manifest, a template or some values have a server's image, GPU, kind or model."""
+    written = _COMMENT.sub("", content.decode(errors="replace"))
+    for field, name in _NAMING_FIELD.findall(written):
+        if names_server(name) if field == "chart" else is_engine_image(name):
+            return True
+    if read_accelerators(dict.fromkeys(_AMOUNT.findall(written), 1)):
+        return True
+    has_command = mentions_engine(content) and (name_command(written) or starts_engine(content))
+    return bool(has_command or _SERVER_KIND.search(written) or _MODEL_SETTING.search(written))
 
 
 def list_servers(source: Source) -> list[Server]:

@@ -84,7 +84,7 @@ def test_credentials_in_other_objects_are_masked(diff):
         deployment(f"args: [--api-key, {word}], env: [{{name: HF_TOKEN, value: {word}}}]")
         for word in ("apple1234", "cherry1234")
     )
-    out = diff(old, new).out
+    out = diff(old, new, "--all").out
     assert "containers[main]/args[1]" in out
     assert "containers[main]/env[HF_TOKEN]/value" in out
     assert "1234" not in out

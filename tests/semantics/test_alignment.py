@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gitops_rollout.diff.objects import _changed_fields
+from gitops_rollout.diff.objects import list_changed_fields
 from gitops_rollout.output.render.diff_text import change_lines
 from gitops_rollout.semantics.alignment import align
 from gitops_rollout.semantics.changes import find_changes
@@ -32,7 +32,7 @@ OLD = "--model a --dtype half --port=80 --parser hermes"
 )
 def test_each_option_is_one_change(new, expected):
     typed = find_changes(OLD.split(), new.split(), ("[]", "s"), {}, "args")
-    untyped = _changed_fields(ObjectKey("", "", "Pod", "a"), {"args": OLD.split()}, {"args": new.split()})
+    untyped = list_changed_fields(ObjectKey("", "", "Pod", "a"), {"args": OLD.split()}, {"args": new.split()})
     assert [(change.old, change.new, change.note) for change in typed] == expected
     assert typed == untyped
 

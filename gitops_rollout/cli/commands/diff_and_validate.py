@@ -53,6 +53,7 @@ from gitops_rollout.cli.selection import (
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
 from gitops_rollout.diff.comparison import Comparison, _join_pipelines
+from gitops_rollout.diff.headline import write_headline
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
 from gitops_rollout.diff.read_side import SideReader
@@ -87,6 +88,8 @@ _NamespaceOption = Annotated[
 ]
 _MAX_UNRELATED = 10
 """`validate` only counts the problems that concern no workload if there are more."""
+_NOTHING_TO_REPORT = "<!-- gitops-rollout: nothing to report -->"
+"""The last line of a Markdown report that is not worth a comment. CI jobs look for it."""
 _CHART_PANEL = "Helm chart folders"
 _ValuesOption = Annotated[
     list[Path] | None,
@@ -143,7 +146,10 @@ class DiffOptions:
     values: _ValuesOption = None
     release: _ReleaseOption = ""
     build_all: Annotated[
-        bool, typer.Option("--all", help="Also build the overlays and releases whose files are unchanged")
+        bool,
+        typer.Option(
+            "--all", help="Also report other applications, and build unchanged overlays and releases"
+        ),
     ] = False
     crd: CrdPaths = None
     relax_rule: RelaxedRules = None
@@ -191,8 +197,9 @@ def diff(args: DiffOptions) -> None:
       gitops-rollout diff old.yaml new.yaml
       gitops-rollout diff origin/main HEAD --path specs -o markdown --exit-code
 
-    Exit codes: 0 success, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, a
-    workload or object is removed, or something changed that could not be compared.
+    Exit codes: 0 success, 2 bad usage, 3 some input was refused, 4 (with --exit-code) something restarts, is
+    scaled to zero or is removed, or something changed that could not be compared. Without a policy, only
+    model servers count, unless you pass --all.
     """
     sides = [side for side in (args.old, args.new) if side is not None]
     if len(sides) == 1:
@@ -382,7 +389,8 @@ def _print_text(result: Comparison) -> None:
     for workload in listed:
         site = f" ({place})" if (place := workload.site or workload.pipeline) else ""
         name = escape(single_line(workload_ref(workload.key) + site))
-        console.out.print(f"[bold]{name}[/]: {console.verdict_markup(workload.impact.verdict)}", emoji=False)
+        verdict = console.verdict_markup(workload.impact.verdict) if workload.is_certain else "MAY RESTART"
+        console.out.print(f"[bold]{name}[/]: {verdict}", emoji=False)
         console.show_impact(workload.impact)
     for change in result.objects:
         console.out.print(single_line(change.title), style="bold", markup=False)
@@ -395,9 +403,7 @@ def _print_text(result: Comparison) -> None:
         console.out.print(f"  {single_line(unread.message)} [{unread.code}]", markup=False, emoji=False)
     for line in unchanged:
         console.out.print(line, style="dim")
-    if not (
-        result.workloads or result.objects or result.errors or result.not_compared or result.unchanged_builds
-    ):
+    if not (result.workloads or result.objects or result.errors or result.not_compared or unchanged):
         console.out.print("No workload on either side.")
     console.show_problems(result.errors, result.warnings)
 
@@ -408,7 +414,9 @@ def _split_unchanged(result: Comparison) -> tuple[list[WorkloadComparison], list
     changed = [workload for workload in result.workloads if not workload.has_nothing_to_report]
     line = f"Overlays and releases with unchanged files: {result.unchanged_builds}, not built"
     builds = [f"{line} (--all builds them)"] if result.unchanged_builds else []
-    if unchanged and (result.objects or result.not_compared):
+    if result.unrelated:
+        builds.insert(0, f"Changes that concern no model server: {result.unrelated} (--all lists them)")
+    if unchanged and (result.objects or result.not_compared or result.unrelated):
         # Printing NO_CHANGE here would read as the verdict on the whole diff, although something changed.
         return changed, [f"{plural(unchanged, 'workload')}: same spec", *builds]
     # Several unchanged workloads are only counted; a single one is listed by name.
@@ -470,10 +478,12 @@ def _print_jsonpatch(result: Comparison) -> None:
 
 def _print_markdown(result: Comparison) -> None:
     listed, unchanged = _split_unchanged(result)
+    typer.echo(f"## {write_headline(result)}\n")
     for workload in listed:
         impact = workload.impact
+        verdict = impact.verdict if workload.is_certain else "MAY RESTART"
         site = f" ({code_span(place)})" if (place := workload.site or workload.pipeline) else ""
-        title = f"### {_as_text(workload_ref(workload.key))}{site}: {impact.verdict}"
+        title = f"### {_as_text(workload_ref(workload.key))}{site}: {verdict}"
         # Messages quote the user's model names and paths.
         warnings, notes = (
             tuple(replace(problem, message=_as_text(problem.message)) for problem in problems)
@@ -493,6 +503,8 @@ def _print_markdown(result: Comparison) -> None:
             typer.echo(f"### {title}\n\n{join_lines(map(problem_item, problems))}")
     for line in unchanged:
         typer.echo(f"{line}\n")
+    if result.has_nothing_to_report:
+        typer.echo(_NOTHING_TO_REPORT)
     console.show_problems(result.errors, ())
 
 

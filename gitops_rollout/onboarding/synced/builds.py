@@ -56,6 +56,8 @@ class Builder:
 
     def __init__(self, files: SourceFiles, pipeline: Pipeline, parser: CachedParser | None = None) -> None:
         self.files = files
+        self.outputs: dict[str, list[Built]] = {}
+        """The builds by a digest of their inputs. Builders of several commits may share it."""
         self._parser = parser or files.reader(pipeline).parser
         found = read_manifest_like(files.base, files.commit, "", self._parser.limits.file_bytes)
         self.contents = {entry.path: content for entry, content in found if is_manifest(entry)}
@@ -172,12 +174,15 @@ class Builder:
         roots, problems = kustomizations.collect_all(entries)
         if not roots:
             raise NotBuilt("KUSTOMIZE_FAILED", problems[0].message if problems else "it is a Component")
-        try:
-            documents = load(kustomizations.build(roots[0], parser.kustomize), parser.limits)
-        except Unreadable as error:
-            raise NotBuilt(error.problem.code, error.problem.message) from None
-        located = (strip_origin(document, roots[0]) for document in documents)
-        return [Built(origin, mapping(document.value)) for document, origin in located]
+        key = kustomizations.cache_key(roots[0])
+        if key not in self.outputs:
+            try:
+                documents = load(kustomizations.build(roots[0], parser.kustomize), parser.limits)
+            except Unreadable as error:
+                raise NotBuilt(error.problem.code, error.problem.message) from None
+            located = (strip_origin(document, roots[0]) for document in documents)
+            self.outputs[key] = [Built(origin, mapping(document.value)) for document, origin in located]
+        return [*self.outputs[key]]
 
     def _without_remote(self, folder: str) -> Object:
         """Another application's chart, plugin or remote base must not hide the servers of a shared build."""

@@ -3,7 +3,7 @@
 import json
 import posixpath
 import re
-from collections.abc import Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -18,7 +18,7 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Document, iter_strings, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.onboarding.proposal.layout import dns_label, environment_of
+from gitops_rollout.onboarding.proposal.layout import contains, dns_label, environment_of
 from gitops_rollout.onboarding.releases import _ValuesFinder
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced import charts
@@ -31,6 +31,7 @@ from gitops_rollout.onboarding.synced.targets import (
     assume_target,
 )
 from gitops_rollout.passthrough.reference_index import key_of
+from gitops_rollout.semantics.paths import find_fields
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.file_discovery import parent_folder
 from gitops_rollout.source.helm.chart_files import read_chart_name
@@ -40,11 +41,18 @@ from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.post_build import substitute_document
+from gitops_rollout.source.lint.manifests.sync_objects import find_repository
+from gitops_rollout.source.model_servers import mentions_engine, shows_server
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.sync_folders import SyncFolders, _target_cluster
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
-_PATH_FIELD = re.compile(r"path|chartHome|valueFiles|valuesFile|additionalValuesFiles")
+_MAX_DEPTH = 8
+"""Of nested sync objects. A chart may render ever new Applications of itself."""
+_FIXED_REVISION = re.compile(r"refs/tags/.+|[0-9a-f]{7,40}|v?\d+\.\d+\.\d+")
+_SERVER_WORD = re.compile(rb"gpu|inference|serving|llm|model|dynamo")
+"""A chart without these words or an engine's name is not examined, which would take long."""
+_PATH_FIELD = re.compile(r"path|valueFiles")
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,38 +71,88 @@ class Release:
 class Inventory:
     """The targets of one side of a comparison, with or without a sync object."""
 
-    def __init__(self, reader: SideReader, location: Location, url: str) -> None:
+    def __init__(
+        self, reader: SideReader, location: Location, url: str, other: "Inventory | None" = None
+    ) -> None:
+        """The builds of the `other` side are reused."""
         self.files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)
         self._reader = reader.source_reader(location)
         self._pipeline = reader.pipeline
         self.builder = Builder(self.files, reader.pipeline, self._reader.parser)
+        self.builder.outputs = other.builder.outputs if other else {}
         self._folders = SyncFolders(location.tree, location.commit, url)
         self.graph = SyncGraph(self.builder, self._folders)
+        self._survey = Survey(self.files, self._pipeline, [path for path in self._reader.paths if path])
+        self._finder = _ValuesFinder(self._survey)
+        self.followed_charts: set[str] = set()
+        """The charts whose rendered sync objects are among the graph's targets."""
+        self._follow_charts()
 
-    def assume_targets(self, synced: Set[str], reached: Set[str]) -> Iterator[Target]:
-        """Yield the folders and charts that are not `reached` from one of the `synced` folders."""
+    def _follow_charts(self) -> None:
+        """Render each local app-of-apps chart. One that no sync object deploys is installed by hand."""
+        templates: dict[str, list[str]] = {}
+        for path in self.graph.templates:
+            if owners := [chart for chart in self.builder.charts if contains(chart, path)]:
+                templates.setdefault(min(owners, key=len), []).append(path)
+        followed: set[Target] = set()
+        while True:
+            due = [
+                target
+                for target in self.graph.targets
+                if target.is_chart and "path" in target.source and target.folder in templates
+                if target not in followed and len(target.lineage) < _MAX_DEPTH
+            ]
+            if not due and (unreached := templates.keys() - {target.folder for target in followed}):
+                due = [*self._assume_chart(min(unreached))]
+            if not due:
+                return
+            for target in due:
+                followed.add(target)
+                (release,) = self.list_releases(self.place((), target, ()), target, ())
+                with suppress(NotRendered):  # its templates stay among the graph's gaps
+                    rendered = self.render(release, may_fetch=False).objects.values()
+                    self.graph.follow_rendered(target, templates[target.folder], rendered)
+                    self.followed_charts.add(target.folder)
+
+    def assume_targets(
+        self, synced: Set[str], reached: Set[str], changed: Set[str] | None = None
+    ) -> Iterator[Target]:
+        """Yield the folders and charts that are not `reached` from one of the `synced` folders.
+
+        With the `changed` files, the plain folders that have none are not parsed.
+        """
         builder = self.builder
-        survey = Survey(self.files, self._pipeline, [path for path in self._reader.paths if path])
+        survey = self._survey
+        edited = None if changed is None else set(map(parent_folder, changed))
         folders, chart_folders = [], []
         with suppress(BadSettings):  # this side has no files there
             folders, chart_folders = survey.root_folders, survey.charts
         for folder in (*folders, *self._list_inner_environments(folders)):
             if folder not in builder.kustomizations:
-                yield from self._assume_plain(folder)
+                yield from self._assume_plain(folder, is_parsed=edited is None or folder in edited)
             elif folder not in reached and (target := assume_target(builder, folder)).inputs.isdisjoint(
                 synced
             ):
                 yield target
-        finder = _ValuesFinder(survey)
         released = set(charts._find_local_releases(builder).values())
         dependencies = {path for chart in chart_folders for path in self._list_dependencies(chart)}
         for chart in (chart for chart in chart_folders if chart not in dependencies):
             parts = (chart, *filter(None, self._list_dependencies(chart)))
-            serves = any(charts.chart_serves_model(builder, part) for part in parts)
-            if chart not in reached and chart not in released and serves:
-                for file in finder.find(chart).values() or [""]:
-                    helm: Object = {"valueFiles": [f"/{file}"] if file else []}
-                    yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
+            if chart not in reached and chart not in released and any(map(self._may_serve, parts)):
+                yield from self._assume_chart(chart)
+
+    def _may_serve(self, chart: str) -> bool:
+        prefix = posixpath.join(chart, "")
+        contents = (raw for path, raw in self.builder.contents.items() if path.startswith(prefix))
+        hinted = [raw for raw in contents if _SERVER_WORD.search(raw.lower()) or mentions_engine(raw)]
+        return bool(hinted) and (
+            any(map(shows_server, hinted)) or charts.chart_serves_model(self.builder, chart)
+        )
+
+    def _assume_chart(self, chart: str) -> Iterator[Target]:
+        for file in self._finder.find(chart).values() or [""]:
+            helm: Object = {"valueFiles": [f"/{file}"] if file else []}
+            yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
 
     def _list_inner_environments(self, roots: Sequence[str]) -> Iterator[str]:
         """Yield each overlay that only other environments use as their base, as `dev` may use `prod`."""
@@ -105,12 +163,12 @@ class Inventory:
             if own and users and users.isdisjoint((own, "")) and parsed.value.get("kind") != "Component":
                 yield folder
 
-    def _assume_plain(self, folder: str) -> Iterator[Target]:
+    def _assume_plain(self, folder: str, *, is_parsed: bool) -> Iterator[Target]:
         """Files that hold the same object cannot be applied together, so each is then a target."""
         whole = self._assume_application(folder, {"path": folder, "directory": {}})
         keys = [
             key
-            for file in whole.entries
+            for file in (whole.entries if is_parsed else ())
             for key in {key_of(each.value) for each in self.builder.read_file(file)}
         ]
         if len({*keys}) == len(keys):
@@ -148,6 +206,17 @@ class Inventory:
             if not _is_remote_chart(source)
         }
 
+    def find_pin(self, syncer: Object, is_tag: Callable[[str], bool]) -> str:
+        """Return the tag or commit from which a sync object takes all its files; empty for a branch."""
+        if syncer["kind"] == "Kustomization":
+            reference = at(find_repository(syncer, self._folders.objects), "spec", "ref")
+            return text(at(reference, "commit") or at(reference, "tag"))
+        sources = (source for source in list_sources(syncer) if not _is_remote_chart(source))
+        revisions = {text(source.get("targetRevision")) or "HEAD" for source in sources}
+        revision = revisions.pop() if len(revisions) == 1 else "HEAD"
+        is_fixed = revision != "HEAD" and (_FIXED_REVISION.fullmatch(revision) or is_tag(revision))
+        return revision if is_fixed else ""
+
     @cached_property
     def unfollowed(self) -> dict[tuple[str, str], Json]:
         """The specifications of the sync objects that cannot be followed, by file and title."""
@@ -175,8 +244,10 @@ class Inventory:
             named |= dict.fromkeys(_list_named_paths(stated), title)
         for folder, parsed in self.builder.kustomizations.items():
             if parsed.value.get("helmCharts"):
-                paths = _list_named_paths([parsed.value["helmCharts"], parsed.value.get("helmGlobals")])
-                named |= dict.fromkeys((posixpath.join(folder, "charts"), *paths), folder or ".")
+                fields = find_fields(parsed.value, ("valuesFile", "additionalValuesFiles", "chartHome"))
+                names = ("charts", *(name for _, value in fields for name in iter_strings(value)))
+                paths = filter(None, (resolve_path(folder, name) for name in names))
+                named |= dict.fromkeys(paths, folder or ".")
         for path in self.builder.contents:
             if posixpath.basename(path).startswith("helmfile."):
                 named[parent_folder(path) or "*"] = path
@@ -232,8 +303,7 @@ class Inventory:
         placed = [Built(file, _with_namespace(value, namespace)) for file, value in objects]
         for origin in (built for built in placed if built.value.get("kind") == "HelmRelease"):
             key = key_of(origin.value)
-            names = [at(entry, "name") for entry in sequence(at(origin.value, "spec", "valuesFrom"))]
-            documents = [origin, *(built for built in placed if _is_config(built, key.namespace, names))]
+            documents = [origin, *self._find_values(target, origin.value, placed)]
             if source := charts.find_chart_source(self.graph, target, origin.value):
                 wanted = at(origin.value, "spec", "chartRef") or at(
                     origin.value, "spec", "chart", "spec", "sourceRef"
@@ -243,6 +313,21 @@ class Inventory:
             title = f"HelmRelease/{key.name} of {site.title}"
             inner = replace(site, identity=(*site.identity, key.namespace, key.name), title=title)
             yield self._describe_release(inner, documents, charts.find_local_chart(origin.value))
+
+    def _find_values(self, target: Target, release: Object, beside: Sequence[Built]) -> Iterator[Built]:
+        """Yield the objects of a HelmRelease's `valuesFrom`, which another sync object may apply."""
+        namespace = key_of(release).namespace
+        references = sequence(at(release, "spec", "valuesFrom"))
+        for kind, name in dict.fromkeys(
+            (text(at(each, "kind")), text(at(each, "name"))) for each in references
+        ):
+            wanted = ObjectKey(namespace, "", kind, name)
+            found = next((built for built in beside if key_of(built.value) == wanted), None)
+            found = found or self.graph.find_manifest(
+                target, {"kind": kind, "name": name, "namespace": namespace}
+            )
+            if found and key_of(found.value, namespace) == wanted:
+                yield Built(found.file, _with_namespace(found.value, namespace))
 
     def _describe_release(self, site: Site, documents: Sequence[Built], chart: str) -> Release:
         # A release that cannot be located still depends on the files that it names.
@@ -338,11 +423,6 @@ def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
     if isinstance(value, str) and _PATH_FIELD.fullmatch(field):
         pattern = re.sub(r"\{\{.*?\}\}|\$\{.*?\}|\*\*/", "*", value)
         yield re.sub(r"^(\$[^/]*|\.\.?(?=/|$)|/)+", "", pattern).rstrip("/") or "*"
-
-
-def _is_config(built: Built, namespace: str, names: Sequence[Json]) -> bool:
-    key = key_of(built.value)
-    return key.kind in ("ConfigMap", "Secret") and key.namespace == namespace and key.name in names
 
 
 def _with_namespace(value: Object, namespace: str) -> Object:

@@ -24,6 +24,7 @@ from gitops_rollout.source.sync_folders import SyncFolders, _target_namespace, l
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 _KINDS = ("Kustomization", "Application", "ApplicationSet")
+_GENERATED = "a template generates them"
 _SYNC_KIND = re.compile(
     rb"^ *(- )?apiVersion: .?(kustomize\.toolkit\.fluxcd|argoproj)\.io/\S*\s+kind: .?(App|Kus)(?!Pro)",
     re.MULTILINE,
@@ -119,6 +120,8 @@ class SyncGraph:
         self.targets: list[Target] = []
         self.gaps: dict[str, str] = {}
         """The reason for each file whose sync objects could not be followed."""
+        self.templates: list[str] = []
+        """The files that generate sync objects."""
         self.unbuilt: dict[Target, str] = {}
         """The error of each parent whose children are therefore read as they are written."""
         self.written = [
@@ -138,7 +141,16 @@ class SyncGraph:
         for path, content in builder.contents.items():
             is_template = is_within(path, builder.charts) or b"ResourceSet" in content
             if is_template and path not in readable and not sample_rank(path) and _SYNC_KIND.search(content):
-                self.gaps[path] = "a template generates them"
+                self.gaps[path] = _GENERATED
+                self.templates.append(path)
+
+    def follow_rendered(self, parent: Target, files: Sequence[str], values: Iterable[Object]) -> None:
+        """Follow the sync objects that a chart has rendered from these templates."""
+        for value in filter(_is_syncer, values):
+            for file in files:
+                if self.gaps.get(file) == _GENERATED:
+                    del self.gaps[file]
+            self._follow(self._list_targets(Built(files[0], value), parent))
 
     @cached_property
     def reached(self) -> frozenset[str]:

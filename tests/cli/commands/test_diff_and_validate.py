@@ -82,8 +82,8 @@ def test_valid_workloads_are_compared_despite_an_invalid_one(tmp_path: Path) -> 
 
 
 def test_file_refused_on_both_sides_is_reported_once(tmp_path: Path) -> None:
-    folder = write_specs(tmp_path, chat=serving(replicas=-1))
-    assert len(run("diff", folder, folder, "-o", "json").json["errors"]) == 1
+    file = write_specs(tmp_path, chat=serving(replicas=-1)) / "chat.yaml"
+    assert len(run("diff", file, file, "-o", "json").json["errors"]) == 1
 
 
 def test_renaming_a_role_under_role_rolling_update_is_refused(tmp_path: Path) -> None:

@@ -39,7 +39,7 @@ VERDICT_CASES: list[VerdictCase] = [
     ("40", "before", "after", "CONTROL_ONLY", ["rolloutStrategy/rollingUpdateConfiguration/partition"], 0),
     ("44", "start", "up", "SCALE_ONLY", ["replicas"], 0),
     ("44", "start", "role-up", "SCALE_ONLY", ["decode/replicas"], 0),
-    ("44", "start", "zero", "SCALE_ONLY", ["replicas"], 0),
+    ("44", "start", "zero", "SCALE_ONLY", ["replicas"], 4),
     ("21", "dgd-before", "dgd-meta", "CONTROL_ONLY", ["metadata/annotations/note"], 0),
     ("21", "dgd-before", "dgd-spec-annotations", "RESTART", ["annotations/note"], 4),
     ("29", "dgd-before", "dgd-after", "NO_CHANGE", [], 0),

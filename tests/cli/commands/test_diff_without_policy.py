@@ -10,60 +10,28 @@ from threading import Thread
 import pytest
 import yaml
 
-from tests import gitrepo
 from tests.cli.shell import run
-from tests.cli.support.local_files import commit, settings, write
-from tests.cli.support.plain_servers import server
+from tests.cli.support.local_files import settings, write
+from tests.cli.support.own_repositories import (
+    CHART,
+    FLUX,
+    REMOTE,
+    URL,
+    application,
+    changes,
+    config_map,
+    document,
+    flux,
+    helm_release,
+    source,
+)
+from tests.cli.support.plain_servers import server, website
 from tests.reconcile.support.specs import serving
 
 slow = pytest.mark.slow
-URL = "https://git.example.com/team/fleet.git"
 IMAGE = "vllm/vllm-openai"
 
 
-def document(api_version, kind, name, namespace="ai", **fields):
-    metadata = {"name": name, "namespace": namespace}
-    return yaml.safe_dump({"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields})
-
-
-def application(*others, name="chat", **source):
-    sources = [{"repoURL": URL, **each} for each in (source, *others)]
-    spec = {"sources": sources} if others else {"source": sources[0]}
-    spec["destination"] = {"name": "in-cluster", "namespace": "ai"}
-    return document("argoproj.io/v1alpha1", "Application", name, "argocd", spec=spec)
-
-
-def flux(path="./llm", **spec):
-    spec |= {"path": path, "sourceRef": {"kind": "GitRepository", "name": "fleet"}}
-    return document("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "apps", "flux-system", spec=spec)
-
-
-def source(kind, **spec):
-    return document("source.toolkit.fluxcd.io/v1", kind, "fleet", "flux-system", spec=spec)
-
-
-def helm_release(version="", **spec):
-    kind = "HelmRepository" if version else "GitRepository"
-    chart = {"chart": "llm" if version else "./chart", "version": version}
-    chart["sourceRef"] = {"kind": kind, "name": "fleet", "namespace": "flux-system"}
-    return document(
-        "helm.toolkit.fluxcd.io/v2", "HelmRelease", "chat", spec={"chart": {"spec": chart}, **spec}
-    )
-
-
-def config_map(**data):
-    return document("v1", "ConfigMap", "settings", data=data)
-
-
-CHART = {
-    "chart/Chart.yaml": "{apiVersion: v2, name: llm, version: 1.0.0}",
-    "chart/values.yaml": "{tag: v1, login: none}",
-    "chart/templates/chat.yaml": server("{{ .Values.tag }}").replace(
-        "        app: chat", "        app: chat\n        helm.sh/chart: llm-{{ .Chart.Version }}"
-    ),
-    "chart/templates/secret.yaml": "apiVersion: v1\nkind: Secret\nmetadata:\n  name: login\n"
-    "stringData:\n  a: {{ .Values.login }}\n  b: '{{ randAlphaNum 9 }}'\n",
-}
 OVERLAYS = {
     "base/chat.yaml": server(),
     "base/kustomization.yaml": "resources: [chat.yaml]",
@@ -71,36 +39,7 @@ OVERLAYS = {
     "prod/kustomization.yaml": "resources: [../base]",
     "mkdocs.yml": "site_name: fleet",
 }
-FLUX = {"cluster/apps.yaml": flux(), "cluster/source.yaml": source("GitRepository", url=URL)}
-REMOTE = {"repoURL": "https://charts.example.com", "chart": "llm"}
 RESTART = [("chat", "RESTART", 4, 8)]
-
-
-@pytest.fixture
-def edit(tmp_path, monkeypatch):
-    """Commit some files, change some in the working tree, and compare."""
-    root = tmp_path / "fleet"
-    root.mkdir()
-    gitrepo.git(root, "init", "--quiet")
-    monkeypatch.chdir(root)
-
-    def compare(before, after, *options):
-        commit(root, before)
-        write(root, {path: content for path, content in after.items() if content is not None})
-        for path in (path for path, content in after.items() if content is None):
-            (root / path).unlink()
-        return run("diff", "--exit-code", "-o", "json", *options)
-
-    return compare
-
-
-def changes(result):
-    return [
-        (workload["name"], workload["verdict"], component["pods"], component["gpus"])
-        for workload in result.json["workloads"]
-        for component in workload["components"]
-        if workload["verdict"] != "NO_CHANGE"
-    ]
 
 
 @pytest.mark.parametrize(
@@ -112,12 +51,12 @@ def changes(result):
         ({"llm/chat.yaml": None, "models/all.yaml": server()}, [], 0),
         ({"llm/chat.yaml": server(name="code")}, [("code", "NEW", 4, 8), ("chat", "DELETED", 4, 8)], 4),
         ({"examples/chat.yaml": server("v2"), "compose.yaml": "services: {}"}, [], 0),
-        ({"llm/web.yaml": server(name="web", image="nginx", replicas=9)}, [], 0),
+        ({"llm/web.yaml": website(replicas=9)}, [], 0),
     ],
     ids=["image", "replicas", "one side", "moved", "renamed", "example", "website"],
 )
 def test_plain_manifests(edit, after, expected, code):
-    result = edit({"llm/chat.yaml": server(), "llm/web.yaml": server(name="web", image="nginx")}, after)
+    result = edit({"llm/chat.yaml": server(), "llm/web.yaml": website()}, after)
     assert (changes(result), result.code, result.json["notCompared"]) == (expected, code, [])
 
 
@@ -151,7 +90,7 @@ def test_markdown_says_what_clients_notice_and_keeps_it_text(edit):
     )
     edit({"@all/chat.yaml": before}, {"@all/chat.yaml": after})
     lines = run("diff", "-o", "markdown").out.splitlines()
-    assert lines[0] == "### deploy/chat -n ai (`@all`): RESTART"
+    assert lines[2] == "### deploy/chat -n ai (`@all`): RESTART"
     assert "- server: RESTART, 4 pods, 8 GPUs" in lines
     assert any("requests for the model @\u2060all will fail" in line for line in lines)
 

@@ -22,3 +22,7 @@ spec:
         args: {args}
         resources: {{limits: {{nvidia.com/gpu: 2}}}}
 """
+
+
+def website(tag="v1", replicas=4):
+    return server(tag, replicas, "web", image="nginx").replace("nvidia.com/gpu", "cpu")
