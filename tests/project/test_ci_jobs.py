@@ -44,7 +44,7 @@ def script(forge, job):
     return "\n".join([f"set {options}", *commands])
 
 
-def run_job(world, forge, job, branch="main"):
+def run_job(world, forge, job, branch="main", **overrides):
     """Run a job in a fresh checkout, as deep as the job asks for, and without a cache."""
     runner = world.folder / f"runner-{len(list(world.folder.glob('runner-*')))}"
     (runner / "bin").mkdir(parents=True)
@@ -62,6 +62,7 @@ def run_job(world, forge, job, branch="main"):
         "APP_KEY": "a key",
         "GITHUB_STEP_SUMMARY": str(runner / "summary"),
         "CI_MERGE_REQUEST_DIFF_BASE_SHA": gitrepo.head(world.source),
+        **overrides,
     }
     command = ["bash", "-c", script(forge, job)]
     result = subprocess.run(
@@ -130,6 +131,19 @@ def test_the_check_shows_a_restart_and_fails_for_a_refused_spec(world, forge):
     assert "spec.bad" in results[1].stdout + results[1].stderr
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("forge", ["gitlab"])
+def test_a_merged_results_pipeline_leaves_out_the_restarts_of_other_requests(world, forge):
+    fork_point = gitrepo.head(world.source)
+    world.commit({"specs/chat.yaml": serving(image="engine:2")})
+    target = gitrepo.head(world.source)
+    gitrepo.point(world.source, "merged", target)
+    gitrepo.commit_files(world.source, "merged", {"README.md": "Our models"})
+    bases = {"CI_MERGE_REQUEST_DIFF_BASE_SHA": fork_point, "CI_MERGE_REQUEST_TARGET_BRANCH_SHA": target}
+    result = run_job(world, forge, "diff", "merged", **bases)
+    assert (result.returncode, "NO_CHANGE" in result.stdout) == (0, True), result
+
+
 @pytest.fixture
 def comments():
     """GitHub's comments on pull request 7, and the API's address. Others' comments fill the first page."""
@@ -175,18 +189,20 @@ def test_the_workflow_keeps_one_comment_without_settings(world, forge, comments)
     def comment(folder):
         command = ["bash", "-eo", "pipefail", "-c", step["run"]]
         subprocess.run(command, env={**variables, "RUNNER_TEMP": str(folder)}, check=True)
-        (own,) = stored[100:]
-        return own["body"]
+        assert len(stored) <= 101
+        return "".join(own["body"] for own in stored[100:])
 
     world.commit({"gitops-rollout.yaml": None, "specs/chat.yaml": None, "llm/chat.yaml": server()})
     bodies = []
-    for index, spec in enumerate((server("v2"), server() + "# no change\n")):
+    harmless = server() + "# no change\n"
+    for index, spec in enumerate((harmless, server("v2"), harmless)):
         gitrepo.point(world.source, "edit", gitrepo.head(world.source))
         gitrepo.commit_files(world.source, "edit", {"llm/chat.yaml": spec})
         assert run_job(world, forge, "diff", "edit").returncode == 0
         bodies.append(comment(world.folder / f"runner-{index}"))
-    assert "RESTART, 4 pods, 8 GPUs" in bodies[0]
-    assert ("No model server restarts" in bodies[1], "RESTART" in bodies[1]) == (True, False)
+    assert bodies[0] == ""
+    assert bodies[1].splitlines()[1].startswith("## `chat` restarts for a change of `image` (4 pods, 8 GPUs)")
+    assert ("No model server restarts" in bodies[2], "RESTART" in bodies[2]) == (True, False)
     assert "The comparison failed" in comment(world.folder)
     (world.folder / "report.md").write_text("- `a → b`\n" * 9000)
     assert "- `a → b`\n\n**The rest is in the job summary.**" in comment(world.folder)

@@ -1,4 +1,4 @@
-# Keep one comment on each pull request, with the pods and GPUs that it restarts and what clients will notice.
+# Keep one comment on each pull request that concerns a model, with the pods and GPUs that it restarts.
 # Copy it to .github/workflows/. It needs no settings file, policy or secret.
 name: rollout-diff
 
@@ -44,14 +44,10 @@ jobs:
         run: |
           base=$(git rev-parse HEAD~1) merge=$(git rev-parse HEAD) status=0
           git checkout --quiet "$base" # so that the pull request cannot change the settings
-          gitops-rollout diff "$base" "$merge" --exit-code -o markdown >"$RUNNER_TEMP/diff.md" || status=$?
-          case $status in
-            0) title="No model server restarts" ;;
-            4) title="Something restarts, is removed, or could not be compared" ;;
-            *) title="The comparison failed" ;;
-          esac
-          { printf '## %s\n\n' "$title"; cat "$RUNNER_TEMP/diff.md"; } >"$RUNNER_TEMP/report.md"
-          head -c 1000000 "$RUNNER_TEMP/report.md" >>"$GITHUB_STEP_SUMMARY"
+          report=$RUNNER_TEMP/report.md
+          gitops-rollout diff "$base" "$merge" --exit-code -o markdown >"$report" || status=$?
+          [ -s "$report" ] || echo '## The comparison failed' >"$report"
+          head -c 1000000 "$report" >>"$GITHUB_STEP_SUMMARY"
           [ "$status" = 4 ] || exit "$status"
       - name: Comment
         if: ${{ !cancelled() && github.event.pull_request.head.repo.full_name == github.repository }}
@@ -86,6 +82,6 @@ jobs:
           done
           if [ -n "$id" ]; then
             api "comments/$id" --request PATCH --json @comment.json >/dev/null
-          else
+          elif [ "$(tail -n 1 report.md)" != '<!-- gitops-rollout: nothing to report -->' ]; then
             api "$NUMBER/comments" --json @comment.json >/dev/null
           fi

@@ -27,6 +27,8 @@ rollout-diff:
   timeout: 10m
   script:
     - head=$(git rev-parse HEAD)
+    # In a merged-results pipeline, HEAD also has the newer commits of the target branch.
+    - base=${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}
     # So that the merge request cannot change the settings.
-    - git checkout --quiet "$CI_MERGE_REQUEST_DIFF_BASE_SHA"
-    - gitops-rollout diff "$CI_MERGE_REQUEST_DIFF_BASE_SHA" "$head"
+    - git checkout --quiet "$base"
+    - gitops-rollout diff "$base" "$head"
