@@ -83,6 +83,7 @@ def _describe(effect: _Effect, workloads: Sequence[WorkloadComparison]) -> str:
     sentence = f"{first_few(names)} {effect.value[len(names) > 1]}{_count_places(workloads, workloads)}"
     restarts = effect in (_Effect.RESTARTS, _Effect.MAY_RESTART)
     fields = dict.fromkeys(_name_field(change) for each in workloads for change in each.impact.changes)
+    fields.pop("replicas", None)
     if restarts and fields:
         sentence += f" for a change of {first_few([*map(code_span, fields)])}"
     if counts := ", ".join(_count_pods(effect, workloads)):

@@ -54,6 +54,8 @@ class Limits:
     from_settings: bool = False
     """Whether users can raise these limits. Only then does an error name the setting."""
     extra_depth: InitVar[int] = 0
+    last_key_wins: bool = False
+    """Accept a repeated key as Helm and Argo CD do. Only for input that is compared, and never published."""
 
     def __post_init__(self, extra_depth: int) -> None:
         object.__setattr__(self, "depth", min(self.depth, _MAX_DEPTH) + extra_depth)
@@ -211,7 +213,7 @@ class _YamlReader:
                 merged.append(value_node)
                 continue
             key = self._key(key_node)
-            if key in result:
+            if key in result and not self.limits.last_key_wins:
                 # In Python, True equals 1.
                 if self.allows_repeats and repr(result[key]) == repr(self._value(value_node, depth + 1)):
                     continue

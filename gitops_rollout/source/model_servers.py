@@ -72,6 +72,8 @@ _NO_SERVER_KIND = re.compile(
     r"\w*(Job|Template|Workflow|ServingRuntime|Config|Policy)|Notebook|HelmRelease|Application(Set)?|ResourceSet"
 )
 """These may hold containers, but keep no pod serving."""
+_OTHER_ENGINE = re.compile(r"llama-swap|tritonserver|nvcr\.io/nim/|openvino/model_server|koboldcpp|tabbyapi")
+"""The images of servers that are reported, but that no policy is proposed for."""
 _HELPER_NAME = re.compile(
     r"router|gateway|proxy|operator|controller|exporter|sidecar|scheduler|viewer|dashboard|crds?\b|(\b|web)ui\b"
 )
@@ -143,7 +145,8 @@ def runs_model(key: ObjectKey, value: Object) -> bool:
 def is_engine_image(image: str) -> bool:
     """Return whether an image or a chart is an engine's, perhaps rebuilt, as `ollama-ubi` is."""
     name = image.lower().rpartition("/")[2]
-    return bool(name_image(image)) or (mentions_engine(name.encode()) and not _HELPER_NAME.search(name))
+    has_engine_name = mentions_engine(name.encode()) or _OTHER_ENGINE.search(image)
+    return bool(name_image(image) or (has_engine_name and not _HELPER_NAME.search(name)))
 
 
 def names_server(path: str) -> bool:

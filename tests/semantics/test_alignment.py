@@ -55,6 +55,12 @@ def test_a_new_option_in_a_script_is_one_line():
     ]
 
 
+def test_a_new_option_in_a_long_line_is_one_line():
+    command = f"vllm serve {'a' * 80} --port 80"
+    (change,) = find_changes([command], [f"{command} --seed 1"], ("[]", "s"), {}, "args")
+    assert change_lines(change)[-2:] == ["      --port 80", "    + --seed 1"]
+
+
 WORDS = st.lists(st.sampled_from(["--a", "--a=1", "--b", "-c", "--", "-1", "x", "y", "", None]), max_size=8)
 
 

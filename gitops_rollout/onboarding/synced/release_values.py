@@ -81,7 +81,11 @@ class _Layers:
         self.configs_read: list[Object] = []
 
     def add(self, layer: Json) -> bool:
-        values = load_single_or_none(layer.encode(), Limits()) if isinstance(layer, str) else layer
+        values = (
+            load_single_or_none(layer.encode(), Limits(last_key_wins=True))
+            if isinstance(layer, str)
+            else layer
+        )
         self.values = merge_values(self.values, mapping(values))
         return isinstance(values, dict)
 

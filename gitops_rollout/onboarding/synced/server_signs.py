@@ -61,7 +61,8 @@ def file_may_serve(builder: Builder, path: str) -> bool:
 
 def spec_may_serve(name: str, spec: Json) -> bool:
     """Judge a sync object by its name, its paths and charts, and its values and patches."""
-    names = [name, *(text(value) for _, value in find_fields(spec, ("path", "chart")))]
+    fields = find_fields(spec, ("path", "chart", "values", "valuesObject"), nested=False)
+    names = [name, *(text(value) for field, value in fields if field in ("path", "chart"))]
     return any(map(names_server, names)) or shows_server(emit(spec).encode())
 
 

@@ -196,7 +196,9 @@ class Inventory:
         if reference := at(syncer, "spec", "sourceRef"):
             wanted = (text(at(reference, "kind")), text(at(reference, "name")))
             sources = (
-                value for value in self._folders.objects if (value["kind"], key_of(value).name) == wanted
+                value
+                for value in self._folders.objects
+                if value["kind"] == wanted[0] and key_of(value).name == wanted[1]
             )
             stated = {emit([at(value, "spec", "url"), at(value, "spec", "ref")]) for value in sources}
             return stated or {*wanted}
@@ -385,7 +387,8 @@ class Inventory:
         items.append(replace(items[0], category=ItemCategory.RELEASE, kind="ChartRelease", value=declaration))
         # The comparison judges revisions itself, so any branch is accepted.
         source = replace(self._pipeline.source, url="")
-        parser = replace(self._reader.parser, chart_access=replace(access, source=source))
+        limits = replace(self._reader.parser.limits, last_key_wins=True)
+        parser = replace(self._reader.parser, chart_access=replace(access, source=source), limits=limits)
         releases = Releases(parser, self._reader.helm, self.files.commit)
         releases.add_declared(
             [ParsedFile(tuple(items))], lambda item: emit(documents[int(item.content_digest)].value).encode()
@@ -417,7 +420,8 @@ def title_site(target: Target) -> str:
 def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
     """Yield the last parts of the paths in a specification, with `*` for each variable."""
     for name, member in mapping(value).items():
-        yield from _list_named_paths(member, name)
+        if name != "valuesObject":  # its paths are in the pods
+            yield from _list_named_paths(member, name)
     for member in sequence(value):
         yield from _list_named_paths(member, field)
     if isinstance(value, str) and _PATH_FIELD.fullmatch(field):

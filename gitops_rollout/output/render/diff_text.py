@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.changed_lines import list_changed_lines
 from gitops_rollout.api.text.controls import single_line
@@ -28,8 +28,8 @@ def value_text(value: Json) -> str:
     """Format a value on one line, however long. None means that the value is absent."""
     if value is None:
         return "(none)"
-    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-    return text if text.isprintable() else json.dumps(text, ensure_ascii=False)
+    shown = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    return shown if shown.isprintable() else json.dumps(shown, ensure_ascii=False)
 
 
 def change_line(change: FieldChange) -> str:
@@ -43,8 +43,8 @@ def change_lines(change: FieldChange) -> list[str]:
     """Format a change on one line. A large value, or the changed lines of a script, go below its path."""
     if change.lines:
         return [f"{change.path}: {change.note}", *(f"{BLOCK_INDENT}{line}" for line in change.lines)]
-    old, new = change.old, change.new
-    if isinstance(old, str) and isinstance(new, str) and old != new and "\n" in (old + new).strip():
+    old, new = (_split_options(side) for side in (change.old, change.new))
+    if old and new and old != new and "\n" in (old + new).strip():
         return [f"{change.path}: changed", *(BLOCK_INDENT + line for line in list_changed_lines(old, new))]
     if not any(_needs_block(side) for side in (change.old, change.new)):
         return [change_line(change)]
@@ -53,6 +53,13 @@ def change_lines(change: FieldChange) -> list[str]:
         action, value = ("added", change.new) if change.old is None else ("removed", change.old)
         return [f"{change.path}: {action}{note}", *_block(value)]
     return [f"{change.path}: was{note}", *_block(change.old), f"{change.path}: is", *_block(change.new)]
+
+
+def _split_options(value: Json) -> str:
+    """Put each option of a long command on its own line. The result is empty for anything but a string."""
+    command = text(value)
+    is_long_line = len(command) > _MAX_INLINE_WIDTH and "\n" not in command.strip()
+    return command.replace(" --", "\n--") if is_long_line else command
 
 
 def _needs_block(value: Json) -> bool:

@@ -196,6 +196,11 @@ def remote(chart, version="1.0.0", **values):
     return application(name=chart, **REMOTE | {"chart": chart}, targetRevision=version, helm=helm)
 
 
+def mail_application(revision):
+    helm = {"valuesObject": {"ingress": {"path": "/"}, "mount": {"path": "/models"}}}
+    return application(name="mail", path="elsewhere", targetRevision=revision, helm=helm)
+
+
 UNRELATED = {
     "image": ({"web/a.yaml": website()}, {"web/a.yaml": website("v2")}),
     "removal": ({"web/a.yaml": website()}, {"web/a.yaml": None}),
@@ -204,6 +209,10 @@ UNRELATED = {
     "client of an engine": (
         {"apps/a.yaml": remote("litellm", model_list=["http://vllm/a"])},
         {"apps/a.yaml": remote("litellm", model_list=["http://vllm/b"])},
+    ),
+    "chart in another repository": (
+        {"apps/a.yaml": mail_application("v1")},
+        {"apps/a.yaml": mail_application("v2")},
     ),
     "values": ({"mail/values.yaml": "tag: v1"}, {"mail/values.yaml": "tag: v2"}),
 }
@@ -311,6 +320,14 @@ APP_OF_APPS = {
 def test_the_applications_of_a_local_chart_are_followed(edit, root, values, expected):
     result = edit(APP_OF_APPS | root, {"root/values.yaml": values})
     assert (changes(result), result.json["notCompared"]) == ([expected], [])
+
+
+@slow
+def test_a_repeated_key_in_a_chart_hides_no_server(edit):
+    repeated = {"chart/templates/a.yaml": config_map(a="1") + "data: {a: '2'}\n"}
+    before = {**CHART, **repeated, "a.yaml": application(path="chart")}
+    result = edit(before, {"chart/values.yaml": "{tag: v1, tag: v2, login: none}"})
+    assert (changes(result), result.json["notCompared"]) == ([("chat", "RESTART", 4, 8)], [])
 
 
 @slow
