@@ -12,7 +12,7 @@ from gitops_rollout.api.impact import FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.diff.objects import hide_values, list_changed_fields
-from gitops_rollout.diff.pod_sets import Downtime
+from gitops_rollout.diff.pod_sets import POD_FIELD, Downtime
 from gitops_rollout.diff.workloads import WorkloadComparison
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.values import without
@@ -22,14 +22,8 @@ from gitops_rollout.source.parsed_source import ObjectKey
 
 RELEASE_KIND = "Release"
 """Of the object that stands for an unrendered release. It has `values`, and its other inputs in `chart`."""
-_POD_FIELD = re.compile(
-    r"image|repository|tag|command|(extra)?(args|env|envFrom)|resources|probes|\w+Probe|nodeSelector\w*|"
-    r"affinity|tolerations|securityContext|runtimeClassName|modelURL|vllmConfig|request(CPU|GPU|Memory)",
-    re.IGNORECASE,
-)
-_PUBLIC_PATH = re.compile(
-    r"/(image|tag|version|targetRevision|repository|replicas|replicaCount|enabled|(extraA|a)rgs|resources|nodeSelector\w*)\b"
-)
+_PUBLIC_SCALAR = re.compile(r"/(image|tag|version|targetRevision|repository|replicas|replicaCount|enabled)$")
+_PUBLIC_FIELD = re.compile(r"^values.*/((extraA|a)rgs\[|resources/(limits|requests)|nodeSelector)")
 _COUNTS = ("replicas", "replicaCount")
 _HARMLESS = (
     *_COUNTS,
@@ -83,7 +77,10 @@ def compare_releases(key: ObjectKey, old: Object | None, new: Object | None) -> 
 
 def _hide_unless_public(change: FieldChange) -> FieldChange:
     """A chart may put any other value into a Secret, whatever its name."""
-    return change if _PUBLIC_PATH.search(change.path) else hide_values(change)
+    is_scalar = not any(isinstance(side, dict | list) for side in (change.old, change.new))
+    is_public = _PUBLIC_FIELD.search(change.path) or (is_scalar and _PUBLIC_SCALAR.search(change.path))
+    is_secret = change.path.startswith("chart/") and re.search(r"/(data|stringData)\b", change.path)
+    return change if is_public and not is_secret else hide_values(change)
 
 
 def _pair_blocks(old: Json, new: Json) -> Iterator[tuple[Object, Object]]:
@@ -108,7 +105,7 @@ def _list_containers(block: Object) -> list[Object]:
 
 
 def _select_pod_fields(block: Object) -> Object:
-    return {name: value for name, value in block.items() if _POD_FIELD.fullmatch(name)}
+    return {name: value for name, value in block.items() if POD_FIELD.fullmatch(name)}
 
 
 def _is_server(*versions: Object) -> bool:
@@ -121,5 +118,6 @@ def _read_count(block: Object) -> Json:
 
 def _drop_harmless(value: Json) -> Json:
     if isinstance(value, dict):
-        return {name: _drop_harmless(member) for name, member in without(value, _HARMLESS).items()}
+        kept = without(value, _HARMLESS)
+        return {name: _drop_harmless(member) for name, member in kept.items()} | _select_pod_fields(kept)
     return [*map(_drop_harmless, value)] if isinstance(value, list) else value

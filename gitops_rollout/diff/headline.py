@@ -3,16 +3,15 @@
 For example: `chat` restarts for a change of `image` (4 pods, 8 GPUs). It is down meanwhile
 """
 
-import re
 from collections.abc import Iterator, Sequence
 from enum import Enum
 
-from gitops_rollout.api.impact import FieldChange, Verdict
+from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.text.markdown import code_span
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.diff.comparison import Comparison
 from gitops_rollout.diff.objects import Action, ObjectChange
-from gitops_rollout.diff.pod_sets import Downtime
+from gitops_rollout.diff.pod_sets import HARMLESS_FIELDS, POD_FIELD, Downtime, list_field_names
 from gitops_rollout.diff.workloads import WorkloadComparison
 
 
@@ -32,11 +31,6 @@ _DOWNTIMES = {
     Downtime.NEEDS_SPARE_GPUS: "No downtime, but the update needs spare GPUs",
     Downtime.UNKNOWN: "Downtime is possible",
 }
-_POD_FIELD = re.compile(
-    r"(?<![^/])(image|(?:extraA|a)rgs|command|env|resources|labels|annotations|volumes|\w+Probe|nodeSelector|"
-    r"affinity|tolerations)"
-)
-"""The headline names such a field instead of the changed value within it."""
 
 
 def write_headline(result: Comparison) -> str:
@@ -82,8 +76,7 @@ def _describe(effect: _Effect, workloads: Sequence[WorkloadComparison]) -> str:
     names = _list_names(workloads)
     sentence = f"{first_few(names)} {effect.value[len(names) > 1]}{_count_places(workloads, workloads)}"
     restarts = effect in (_Effect.RESTARTS, _Effect.MAY_RESTART)
-    fields = dict.fromkeys(_name_field(change) for each in workloads for change in each.impact.changes)
-    fields.pop("replicas", None)
+    fields = dict.fromkeys(_list_causes(workloads))
     if restarts and fields:
         sentence += f" for a change of {first_few([*map(code_span, fields)])}"
     if counts := ", ".join(_count_pods(effect, workloads)):
@@ -95,9 +88,13 @@ def _list_names(workloads: Sequence[WorkloadComparison]) -> list[str]:
     return [*dict.fromkeys(code_span(workload.key.name) for workload in workloads)]
 
 
-def _name_field(change: FieldChange) -> str:
-    known = _POD_FIELD.search(change.path)
-    return known[1] if known else re.sub(r"\[[^]]*\]", "", change.path).rpartition("/")[2]
+def _list_causes(workloads: Sequence[WorkloadComparison]) -> Iterator[str]:
+    """Yield a word for each change that shapes pods: the pod's field, or else the end of its path."""
+    for workload in workloads:
+        for change in workload.impact.changes:
+            names = list_field_names(change.path)
+            if set(names).isdisjoint(HARMLESS_FIELDS):
+                yield next(filter(POD_FIELD.fullmatch, names), names[-1])
 
 
 def _count_pods(effect: _Effect, workloads: Sequence[WorkloadComparison]) -> Iterator[str]:

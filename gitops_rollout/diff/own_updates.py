@@ -13,7 +13,15 @@ from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import DeviceClaims, Spec, WorkloadKey
 from gitops_rollout.diff.objects import list_changed_fields
-from gitops_rollout.diff.pod_sets import Downtime, PodSet, describe_update, is_stopped, list_pod_sets
+from gitops_rollout.diff.pod_sets import (
+    POD_FIELD,
+    Downtime,
+    PodSet,
+    describe_update,
+    is_stopped,
+    list_field_names,
+    list_pod_sets,
+)
 from gitops_rollout.diff.related_objects import find_autoscaler_minimum
 from gitops_rollout.diff.workloads import WorkloadComparison, added_problems
 from gitops_rollout.kinds.accelerators import CLAIM_FIELDS, count_claimed_devices
@@ -138,8 +146,11 @@ def _compare_parts(old: ServerVersion, new: ServerVersion) -> Impact:
             components.append(part.count(Verdict.TOPOLOGY, part.replicas))
             continue
         was = before[name]
+        kept = min(was.replicas, part.replicas)
         if list_changed_fields(new.key, {"shape": was.shape}, {"shape": part.shape}):
-            components.append(part.count(Verdict.RESTART, min(was.replicas, part.replicas)))
+            components.append(part.count(Verdict.RESTART, kept))
+        elif part.partition < min(kept, was.partition):
+            components.append(part.count(Verdict.RESTART, min(kept, was.partition) - part.partition))
         if added := part.replicas - was.replicas:
             components.append((part if added > 0 else was).count(Verdict.SCALE_ONLY, added))
     changes = list_changed_fields(new.key, *map(_with_runtimes, (old, new)))
@@ -194,20 +205,17 @@ def _describe_downtime(
     if impact.verdict in (Verdict.NO_CHANGE, Verdict.CONTROL_ONLY):
         return workload
     was_running, is_running = (any(part.replicas for part in side.parts) for side in (old, new))
-    # Without pod counts, the manifest does not show which fields shape the pods either.
-    is_certain = bool(kind) or not impact.restarts or all(part.pods for part in new.parts)
+    is_certain = True
     downtime = Downtime.UNKNOWN
     messages = []
     if (was_running and not is_running) or is_stopped(
         old.count(kind, Verdict.NEW), new.count(kind, Verdict.NEW)
     ):
         downtime = Downtime.STOPPED
-        is_certain = True
         messages = ["No pod remains, so its requests fail."]
     elif is_running and not was_running:
         scaled = tuple(part for part in impact.components if part.verdict is Verdict.SCALE_ONLY)
         impact = replace(impact, verdict=Verdict.SCALE_ONLY, components=scaled)
-        is_certain = True
     elif impact.restarts and not is_running:
         is_certain = False
         messages = ["Git states zero replicas. Pods that an autoscaler or a person has started are replaced."]
@@ -215,6 +223,11 @@ def _describe_downtime(
         is_certain = False
         messages = ["It is paused, so its pods are replaced once it is resumed."]
     elif impact.restarts:
+        # Under an unknown operator, only a field's name shows that it shapes the pods.
+        names = (name for change in impact.changes for name in list_field_names(change.path))
+        is_certain = (
+            bool(kind) or all(part.pods for part in new.parts) or any(map(POD_FIELD.fullmatch, names))
+        )
         restarted = {part.name for part in impact.components if part.verdict is not Verdict.SCALE_ONLY}
         parts = [part for part in new.parts if part.name in restarted and part.replicas]
         updates = [describe_update(part) for part in parts]

@@ -19,18 +19,17 @@ from gitops_rollout.source.parsed_source import ObjectKey
 
 RUNTIME_KINDS = ("ServingRuntime", "ClusterServingRuntime", "LLMInferenceServiceConfig")
 """KServe merges these into the pods of the models that use them, and updates those pods when they change."""
+POD_FIELD = re.compile(
+    r"image|repository|tag|command|(extra)?(args|env|envFrom)|resources|probes|\w+Probe|nodeSelector\w*|volumes|"
+    r"affinity|tolerations|securityContext|runtimeClassName|modelURL|vllmConfig|request(CPU|GPU|Memory)",
+    re.IGNORECASE,
+)
+"""The usual names of the fields that charts and operators copy into pods."""
 _KSERVE = "serving.kserve.io"
-_HARMLESS = (
+HARMLESS_FIELDS = (
     *CONTROLS,
-    *(
-        "minReplicas",
-        "maxReplicas",
-        "scaleMetric",
-        "scaleMetricType",
-        "scaleTarget",
-        "autoScaling",
-        "scaling",
-    ),
+    *("minReplicas", "maxReplicas", "canaryTrafficPercent"),
+    *("scaleMetric", "scaleMetricType", "scaleTarget", "autoScaling", "scaling"),
     *("updateStrategy", "rolloutStrategy", "deploymentStrategy", "persistentVolumeClaimRetentionPolicy"),
 )
 _ONE_BY_ONE: Object = {"maxSurge": 0, "maxUnavailable": 1}
@@ -64,6 +63,11 @@ class PodSet:
     strategy: Object | None = None
     """In the form of a Deployment's; None if it is not known."""
 
+    @property
+    def partition(self) -> int:
+        """The replicas below this ordinal are not updated."""
+        return read_count(at(self.strategy, "rollingUpdate", "partition"), 0)
+
     def count(self, verdict: Verdict, replicas: int) -> ComponentImpact:
         return ComponentImpact(self.name, verdict, replicas * self.pods, replicas * self.gpus)
 
@@ -95,13 +99,18 @@ def list_runtime_names(value: Object) -> list[str]:
     return [text(name) for name in names if name]
 
 
+def list_field_names(path: str) -> list[str]:
+    """Return the names in a change's path, without the keys in brackets."""
+    return re.sub(r"\[[^]]*\]", "", path).split("/")
+
+
 def _read_metadata(value: Object) -> Object:
     return {name: at(value, "metadata", name) for name in ("labels", "annotations")}
 
 
 def _read_replicas(kind: str, value: Object, claims: DeviceClaims) -> PodSet:
     spec = mapping(value.get("spec"))
-    shape = without(spec, _HARMLESS)
+    shape = without(spec, HARMLESS_FIELDS)
     replicas = read_count(spec.get("replicas"), 1)
     template = value if kind == "Pod" else spec.get("template")
     if not at(template, "spec", "containers"):
@@ -124,7 +133,7 @@ def _read_groups(name: str, spec: Object, claims: DeviceClaims) -> PodSet:
     gpus = count_pod_gpus(leader, claims) + (size - 1) * count_pod_gpus(worker, claims)
     limits = _ONE_BY_ONE | mapping(at(spec, "rolloutStrategy", "rollingUpdateConfiguration"))
     replicas = read_count(spec.get("replicas"), 1)
-    return PodSet(name, without(spec, _HARMLESS), replicas, size, gpus, {"rollingUpdate": limits})
+    return PodSet(name, without(spec, HARMLESS_FIELDS), replicas, size, gpus, {"rollingUpdate": limits})
 
 
 def _read_roles(spec: Object, claims: DeviceClaims) -> Iterator[PodSet]:
@@ -149,7 +158,7 @@ def _read_inference_service(spec: Object, runtimes: list[Object], claims: Device
         gpus = gpus or sum(count_pod_gpus({"spec": runtime}, claims) for runtime in used)
         yield PodSet(
             name,
-            shape=[without(part, _HARMLESS), *used],
+            shape=[without(part, HARMLESS_FIELDS), *used],
             replicas=max(1, read_count(part.get("minReplicas"), 1)),  # at zero, a request starts one
             pods=0 if "workerSpec" in part else 1,
             gpus=0 if "workerSpec" in part else gpus,
@@ -166,9 +175,9 @@ def _read_llm_service(spec: Object, runtimes: list[Object], claims: DeviceClaims
         roles = {"decode": merged, "prefill": mapping(merged["prefill"])}
     for name, role in roles.items():
         layers = (*runtimes, spec)
-        shape: list[Json] = [without(layer, (*_HARMLESS, "prefill", "router")) for layer in layers]
+        shape: list[Json] = [without(layer, (*HARMLESS_FIELDS, "prefill", "router")) for layer in layers]
         if name == "prefill":
-            shape = [without(mapping(layer.get("prefill")), _HARMLESS) for layer in layers]
+            shape = [without(mapping(layer.get("prefill")), HARMLESS_FIELDS) for layer in layers]
             shape += [layer.get("model") for layer in layers]
         group: Object = {"workerTemplate": {"spec": role.get("worker") or role.get("template")}}
         if "worker" in role:

@@ -76,7 +76,8 @@ def compare_repositories(
     result = compare_locations(reader, old, new, build_all=build_all)
     if not is_searched or new.chart:
         return _add_servers(result, SiteChanges(), reader)
-    if search.is_foreign and result.before.problems and result.after.problems:  # so no pipeline reads it
+    # No pipeline reads such a repository as a whole. The change may be the one that adds the settings.
+    if search.was_foreign and result.before.problems and result.after.problems:
         return search.compare_all()
     search.governed = frozenset(search.list_governed(result))
     has_release = any(change.key.kind == "HelmRelease" for change in result.objects)
@@ -217,8 +218,12 @@ class _Search:
         return [raw for side in self._sides for raw in side.builder.contents.values()]
 
     @cached_property
+    def was_foreign(self) -> bool:
+        return not self.reader.has_settings and not _has_own_document(self._sides[0])
+
+    @cached_property
     def is_foreign(self) -> bool:
-        return not self.reader.has_settings and not any(map(_OWN_DOCUMENT.search, self._contents))
+        return self.was_foreign and not _has_own_document(self._sides[1])
 
     @property
     def has_own_layout(self) -> bool:
@@ -389,7 +394,8 @@ class _Search:
         pin = self._sides[1].find_pin(new.syncer, self._is_tag)
         if not pin or new.source.get("postBuild"):
             return False
-        edits = [path for path in self._changed if contains(new.folder, path) or path in new.inputs]
+        chart = {new.folder: None} if new.is_chart and "path" in new.source else {}
+        edits = [path for path in self._changed if path in new.inputs or is_within(path, chart)]
         self._inputs.update(edits)
         if edits and target_may_serve(new):
             self.findings.add_skipped(new.folder, f"{new.title} stays at {pin}")
@@ -465,6 +471,10 @@ class _Search:
             is_in_release = path in released or (is_within(path, released) and not is_optional_values(path))
             if not (path in self._inputs or is_in_release or path.startswith(".")) and self._is_wanted(path):
                 report_unread_file(self._sides, location, entry, self.findings)
+
+
+def _has_own_document(side: Inventory) -> bool:
+    return any(map(_OWN_DOCUMENT.search, side.builder.contents.values()))
 
 
 def _read_inputs(target: Target) -> bytes:

@@ -198,6 +198,10 @@ class Builder:
             for name in sequence(value.get("resources"))
             if resolve_path(folder, text(name)) in parsed.resource_paths
         ]
+        if generators := sequence(value.get("configMapGenerator")):
+            value["configMapGenerator"] = [
+                each for each in generators if "://" not in emit(at(each, "files"))
+            ]
         # Without a target, a patch fails if its object is missing.
         patches = (
             part for patch in sequence(value.get("patches")) for part in self._split_patch(patch, folder)

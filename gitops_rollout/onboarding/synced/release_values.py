@@ -21,7 +21,10 @@ from gitops_rollout.source.helm.origins.inputs import merge_values
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.parsed_source import ObjectKey
 
-_HARMLESS = ("interval", "timeout", "dependsOn", "maxHistory", "install", "rollback", "uninstall", "upgrade")
+_HARMLESS = (
+    *("interval", "timeout", "dependsOn", "maxHistory", "driftDetection"),
+    *("install", "upgrade", "rollback", "uninstall"),
+)
 """The fields of a HelmRelease or its source that say when and how Flux applies a chart."""
 
 
@@ -36,7 +39,7 @@ def read_release(builder: Builder, release: Release) -> Object:
     """Return the merged `values`, and under `chart` every other input."""
     origin, *others = (document.value for document in release.documents)
     spec = without(mapping(origin.get("spec")), _HARMLESS)
-    source = mapping(next(iter(sequence(spec.pop("sources", None))), None))
+    source, *references = map(mapping, sequence(spec.pop("sources", None)) or [{}])
     folder = resolve_path("", text(source["path"])) if "path" in source else find_local_chart(origin) or None
     layers = _Layers(builder, {key_of(other).name: other for other in others if other["kind"] == "ConfigMap"})
     if folder is not None:
@@ -55,6 +58,7 @@ def read_release(builder: Builder, release: Release) -> Object:
         **spec,
         **source,
         "helm": without(helm, ("values", "valuesObject")) | {"valueFiles": unread},
+        "references": [*references],
         "sources": {
             key_of(other).name: without(mapping(other.get("spec")), _HARMLESS)
             or without(other, ("metadata",))

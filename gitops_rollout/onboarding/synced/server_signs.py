@@ -8,6 +8,7 @@ import posixpath
 import re
 from collections.abc import Iterable, Iterator, Set
 from fnmatch import fnmatchcase
+from itertools import chain
 
 from gitops_rollout.api.json_values import Json, at, sequence, text
 from gitops_rollout.documents.emit import emit
@@ -93,7 +94,7 @@ def reader_may_serve(side: Inventory, title: str) -> bool:
     patterns = [end for end, other in side.unbuilt_inputs.items() if other == title]
     patterns += _HELMFILE_CHART.findall(builder.contents.get(title, b"").decode(errors="replace"))
     paths = (path for path in builder.contents if any(matches_end(path, end) for end in patterns))
-    return files_may_serve(builder, [builder.kustomization_file(title)]) or files_may_serve(builder, paths)
+    return files_may_serve(builder, chain((title, builder.kustomization_file(title)), paths))
 
 
 def matches_end(path: str, pattern: str) -> bool:

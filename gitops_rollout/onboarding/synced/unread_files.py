@@ -38,10 +38,14 @@ def report_unread_file(
             findings.add_skipped(path, "is taken for an example; to compare it, name its folder in --path")
         return
     is_in_chart = any(is_within(path, side.builder.charts) for side in sides)
-    if is_template and (reader := _find_unbuilt_reader(sides, path)):
+    patterns = sides[0].unbuilt_inputs | sides[1].unbuilt_inputs
+    if matches := [end for end in patterns if is_template and server_signs.matches_end(path, end)]:
+        reader = patterns[max(matches, key=len)]
+        # A chart shows what its files are for, and a sync object whose path is a variable matches any file.
+        is_readers = not is_in_chart and (matches != ["*"] or reader in sides[1].builder.contents)
         may_serve = any(
             server_signs.file_may_serve(side.builder, path)
-            or (not is_in_chart and server_signs.reader_may_serve(side, reader))
+            or (is_readers and server_signs.reader_may_serve(side, reader))
             for side in sides
         )
         findings.add_unknown(
@@ -51,12 +55,7 @@ def report_unread_file(
     if entry.mode in REGULAR and not _VALUES_NAME.search(path) and not is_in_chart:
         if not shows_server(content) or (is_manifest(entry) and b"apiVersion" not in content):
             return
-        is_plain = any(
-            side.builder.read_file(path)
-            or path in map(side.builder.kustomization_file, side.builder.kustomizations)
-            for side in sides
-        )
-        if is_manifest(entry) and is_plain and not sides[1].graph.gaps:
+        if is_manifest(entry) and not sides[1].graph.gaps and any(_is_plain(side, path) for side in sides):
             if path in sides[1].builder.contents:
                 findings.add_skipped(path, "no kustomization or sync object deploys it")
             return
@@ -67,6 +66,7 @@ def report_unread_file(
         )
 
 
-def _find_unbuilt_reader(sides: Sequence[Inventory], path: str) -> str:
-    patterns = sides[0].unbuilt_inputs | sides[1].unbuilt_inputs
-    return next((title for end, title in patterns.items() if server_signs.matches_end(path, end)), "")
+def _is_plain(side: Inventory, path: str) -> bool:
+    """Return whether a file is a manifest or a kustomization as it is written, and no template."""
+    builder = side.builder
+    return bool(builder.read_file(path)) or path in map(builder.kustomization_file, builder.kustomizations)

@@ -105,6 +105,15 @@ def test_scaling_any_kind_up_restarts_nothing(headline, write, gpus):
     )
 
 
+@pytest.mark.parametrize(("partition", "expected"), [(1, [("chat", "RESTART", 2, 4)]), (4, [])])
+def test_a_lower_partition_restarts_pods(edit, partition, expected):
+    before, after = (
+        stateful_set("v1", 4) + f"  updateStrategy: {{rollingUpdate: {{partition: {each}}}}}"
+        for each in (3, partition)
+    )
+    assert changes(edit({"a.yaml": before}, {"a.yaml": after})) == expected
+
+
 STOPPED = inference_service("v1", 1, annotations={"serving.kserve.io/stop": "true"})
 
 
@@ -140,9 +149,16 @@ def test_a_rebuilt_image_without_a_gpu_is_a_server(headline):
     assert headline({"a.yaml": before}, {"a.yaml": after}) == (4, expected)
 
 
-def test_an_unknown_operators_server_may_restart(headline):
-    before, after = (document("kubeai.org/v1", "Model", "chat", spec={"url": url}) for url in "ab")
-    assert headline({"a.yaml": before}, {"a.yaml": after}) == (4, "`chat` may restart for a change of `url`")
+@pytest.mark.parametrize(
+    ("field", "expected"),
+    [
+        ("url", "may restart for a change of `url`"),
+        ("image", "restarts for a change of `image`. Downtime is possible"),
+    ],
+)
+def test_an_unknown_operators_server_is_judged_by_the_fields_name(headline, field, expected):
+    before, after = (document("kubeai.org/v1", "Model", "chat", spec={field: value}) for value in "ab")
+    assert headline({"a.yaml": before}, {"a.yaml": after}) == (4, f"`chat` {expected}")
 
 
 def test_an_autoscalers_minimum_is_counted(edit):
@@ -201,6 +217,13 @@ def mail_application(revision):
     return application(name="mail", path="elsewhere", targetRevision=revision, helm=helm)
 
 
+TEMPLATE = yaml.safe_load(application(name="addons", path="{{values.path}}"))
+BY_CLUSTER = document(
+    "argoproj.io/v1alpha1",
+    "ApplicationSet",
+    "addons",
+    spec={"generators": [{"clusters": {}}], "template": TEMPLATE},
+)
 UNRELATED = {
     "image": ({"web/a.yaml": website()}, {"web/a.yaml": website("v2")}),
     "removal": ({"web/a.yaml": website()}, {"web/a.yaml": None}),
@@ -213,6 +236,10 @@ UNRELATED = {
     "chart in another repository": (
         {"apps/a.yaml": mail_application("v1")},
         {"apps/a.yaml": mail_application("v2")},
+    ),
+    "file below a variable path": (
+        {"apps/a.yaml": BY_CLUSTER, "alerts/a.yaml": "repeat: 1h"},
+        {"alerts/a.yaml": "repeat: 2h"},
     ),
     "values": ({"mail/values.yaml": "tag: v1"}, {"mail/values.yaml": "tag: v2"}),
 }
@@ -265,6 +292,24 @@ def test_a_comment_in_a_remote_charts_values_changes_nothing(headline, values, c
     chat = application({"ref": "values"}, **REMOTE | {"chart": "ollama"}, targetRevision="1.0.0", helm=helm)
     result, line = headline({"apps/a.yaml": chat, "envs/a.yaml": "image: {tag: v1}"}, {"envs/a.yaml": values})
     assert (result, line.startswith("`chat` restarts" if code else ALL_CLEAR)) == (code, True)
+
+
+def test_a_harmless_name_within_a_pods_field_is_a_change(headline):
+    before, after = ({"a.yaml": remote("vllm", env={"strategy": value})} for value in "ab")
+    assert headline(before, after)[0] == 4
+
+
+def test_a_remote_charts_other_values_are_hidden(edit):
+    def files(word):
+        values = {"image": {"tag": word[-1], "login": word}}
+        release = helm_release("1.0.0", values=values, valuesFrom=[{"kind": "Secret", "name": "login"}])
+        login = document("v1", "Secret", "login", stringData={"version": word})
+        return {"llm/a.yaml": release, "llm/b.yaml": login}
+
+    repository = {"cluster/charts.yaml": source("HelmRepository", url=REMOTE["repoURL"])}
+    edit(FLUX | repository | files("hunter1"), files("hunter2"))
+    printed = run("diff", "-o", "markdown").out
+    assert ("image/tag: 1 → 2" in printed, "hunter" in printed) == (True, False)
 
 
 def test_reloader_may_restart_the_server_of_a_remote_chart(edit):
@@ -323,6 +368,14 @@ def test_the_applications_of_a_local_chart_are_followed(edit, root, values, expe
 
 
 @slow
+def test_a_remote_file_of_another_application_hides_no_server(edit):
+    generator = {"name": "dashboard", "files": ["https://example.com/dashboard.json"]}
+    kustomization = yaml.safe_dump({"resources": ["a.yaml"], "configMapGenerator": [generator]})
+    result = edit({"a.yaml": server(), "kustomization.yaml": kustomization}, {"a.yaml": server("v2")})
+    assert (changes(result), result.json["notCompared"]) == ([("chat", "RESTART", 4, 8)], [])
+
+
+@slow
 def test_a_repeated_key_in_a_chart_hides_no_server(edit):
     repeated = {"chart/templates/a.yaml": config_map(a="1") + "data: {a: '2'}\n"}
     before = {**CHART, **repeated, "a.yaml": application(path="chart")}
@@ -369,3 +422,14 @@ def test_the_headline_names_a_changed_example(headline):
     before = {"llm/a.yaml": server(), "demo/a.yaml": server()}
     expected = f"{ALL_CLEAR}, unless you deploy `demo/a.yaml`"
     assert headline(before, {"demo/a.yaml": server("v2")}) == (0, expected)
+
+
+def test_the_first_policies_of_several_environments_are_no_error(headline):
+    policy = document(
+        "gitops-rollout.io/v1alpha1", "RevisionRollout", "chat", spec={"workload": "Deployment/chat"}
+    )
+    before = {"prod/a.yaml": server(), "staging/a.yaml": server(), "mkdocs.yml": "site_name: fleet"}
+    assert headline(before, {"policies/prod/a.yaml": policy, "policies/staging/a.yaml": policy}) == (
+        0,
+        ALL_CLEAR,
+    )
