@@ -58,6 +58,7 @@ _SHARED_KIND = re.compile(
     + "|".join(RUNTIME_KINDS)
 )
 """The kinds that a sync object, a release or a pod in another folder may refer to."""
+_TOP_LEVEL_KEY = re.compile(rb"^\w+:", re.MULTILINE)
 _REFUSED_BY_ANY_TOOL = ("KUSTOMIZE_FAILED", "UNREADABLE")
 
 
@@ -227,13 +228,24 @@ class _Search:
 
     @property
     def has_own_layout(self) -> bool:
-        """Whether it has sync objects, or such pods as a pass would merely copy."""
+        """Whether it has sync objects, other tools' files, or only such servers as a pass would copy."""
         if any(side.graph.written or side.unfollowed or side.graph.gaps for side in self._sides):
             return True
-        if any(map(_UNMANAGED_KIND.search, self._contents)):
+        if all(map(self._has_other_yaml, self._sides)):
             return True
-        runs_pods = any(mentions_engine(raw) or shows_server(raw) for raw in self._contents)
+        runs_pods = any(
+            mentions_engine(raw) or _UNMANAGED_KIND.search(raw) or shows_server(raw) for raw in self._contents
+        )
         return runs_pods and not any(map(declares_workload, self._contents))
+
+    def _has_other_yaml(self, side: Inventory) -> bool:
+        """Return whether a pass would refuse a file as no object. Reading all as a pass does takes long."""
+        built = side.builder.charts | dict.fromkeys(side.builder.kustomizations)
+        return any(
+            path.endswith((".yaml", ".yml")) and self._is_wanted(path) and not is_within(path, built)
+            for path, content in side.builder.contents.items()
+            if b"apiVersion" not in content and _TOP_LEVEL_KEY.search(content)
+        )
 
     def compare_all(self) -> Comparison:
         found = self.compare(assumes_targets=True)

@@ -53,7 +53,9 @@ def test_two_urls_are_enough() -> None:
 def test_the_limits_are_those_of_the_loader() -> None:
     reading_limits, loader_limits = ReadingLimits(), Limits()
     assert [(name, getattr(reading_limits, name)) for name in ReadingLimits.__slots__] == [
-        (name, getattr(loader_limits, name)) for name in Limits.__slots__ if name != "from_settings"
+        (name, getattr(loader_limits, name))
+        for name in Limits.__slots__
+        if name not in ("from_settings", "last_key_wins")
     ]
 
 
