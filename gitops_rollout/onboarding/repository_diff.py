@@ -17,6 +17,7 @@ from typing import TypeAlias
 from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.diff.comparison import Comparison, compare_locations
 from gitops_rollout.diff.locations import Location, display_name
+from gitops_rollout.diff.own_updates import create_note
 from gitops_rollout.diff.pod_sets import RUNTIME_KINDS
 from gitops_rollout.diff.read_side import SideReader
 from gitops_rollout.diff.servers import Site, SiteChanges, compare_sites, hide_chart_values
@@ -125,6 +126,12 @@ def _add_servers(result: Comparison, found: SiteChanges, reader: SideReader) -> 
     )
     passed = compare_sites(before, after, reader.kinds)
     servers = [*found.workloads, *(each for each in passed.workloads if not each.has_nothing_to_report)]
+    for index, server in enumerate(servers):
+        # A policy may name a kind that cannot be gated, so its object's warning must stay.
+        notes = [change.note for change in result.objects if change.note and is_among(change.key, [server])]
+        if notes and server.key.kind != "Deployment":
+            impact = replace(server.impact, notes=(*server.impact.notes, *map(create_note, notes)))
+            servers[index] = replace(server, impact=impact)
     runtimes = {change.key: change for change in passed.objects if change.key.kind in RUNTIME_KINDS}
     objects = [
         *(

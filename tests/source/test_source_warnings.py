@@ -120,7 +120,7 @@ def write_folder(folder, **files):
 def test_an_edit_under_a_policy_that_is_ignored_fails_exit_code(tmp_path):
     old, new = (write_folder(tmp_path / image, set=leader_worker_set(image)) for image in ("old", "new"))
     compared = run("diff", old, new, "--exit-code")
-    assert (compared.code, "CHANGED (NOT GATED" in compared.out) == (4, True)
+    assert (compared.code, "RESTART" in compared.out, "NOT GATED" in compared.out) == (4, True, True)
     validated = run("validate", new)
     assert (validated.code, validated.out.startswith("NOT GATED")) == (0, True)
 
