@@ -19,7 +19,7 @@ class _Effect(Enum):
     """The words for one server and for several, from the worst effect to the mildest."""
 
     STOPS = ("is scaled to zero and stops serving", "are scaled to zero and stop serving")
-    REMOVED = ("is removed and stops serving", "are removed and stop serving")
+    REMOVED = ("is removed", "are removed")
     RESTARTS = ("restarts", "restart")
     MAY_RESTART = ("may restart", "may restart")
     ADDED = ("is added", "are added")

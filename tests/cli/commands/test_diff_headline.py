@@ -278,7 +278,7 @@ def template_values(tag="v1", replicas=1, web="v1", host="a"):
         (template_values(replicas=2), 0, f"{ALL_CLEAR}. `generic` is scaled"),
         (template_values(web="v2"), 4, "`generic` may restart for a change of `image`"),
         (template_values(host="b"), 0, ALL_CLEAR),
-        (None, 4, "`generic` is removed and stops serving"),
+        (None, 4, "`generic` is removed"),
     ],
     ids=["image", "zero", "count", "other pod", "ingress", "removal"],
 )
