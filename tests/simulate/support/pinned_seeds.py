@@ -81,5 +81,7 @@ OPEN_FAULTS = {
     "a canary that has given way once does not give way again to the same pending pod": 3005491,
     "a neighbour takes the GPU that a round in place has left unused": 3007767,
     "two rollouts that both lack room take turns for ever": 3007501,
+    "a wait for room at the end of retireDelay starts that delay again": 3008324,
+    "larger replicas in place take free GPUs while an evicted neighbour waits for more of them": 3008453,
 }
 """These still fail. `test_resizing.py` has further ones."""
