@@ -11,6 +11,7 @@ from pathlib import Path
 from shutil import which
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.printing import console
 from gitops_rollout.diff.read_side import NO_PIPELINE
 from gitops_rollout.errors import BadSettings
@@ -35,7 +36,7 @@ def _select_pipelines(
     is used if the current folder has none.
     """
     is_named = config is not None or name is not None
-    is_trusted = config is not None
+    named_file = config
     if config is None and checkout is not None and not default_settings_file().is_file():
         config = checkout / default_settings_file()
     file = config or default_settings_file()
@@ -52,28 +53,19 @@ def _select_pipelines(
         reason = str(error).partition("\n")[0]
     else:
         if is_named or contained or reads_arguments(pipelines[0]):
-            return _with_local_programs(settings, None if is_trusted else file.parent), pipelines
+            return _with_local_programs(keep_trusted_programs(settings, named_file)), pipelines
         reason = f"its pipeline reads only {', '.join(pipelines[0].source.paths)}. To use it, add --config"
     console.show_warning(f"{file} is not used, so the defaults apply: {reason}")
     return Settings((), limits=load_limits(config)), [NO_PIPELINE]
 
 
-def _with_local_programs(settings: Settings, untrusted: Path | None) -> Settings:
-    """Fall back to PATH for programs that exist only where the service runs.
-
-    A pull request can change the settings, so no program in the folder `untrusted` is run.
-    """
+def _with_local_programs(settings: Settings) -> Settings:
+    """Fall back to PATH for programs that exist only where the service runs."""
     missing = []
     for name, program in (("kustomize", settings.kustomize), ("helm", settings.helm)):
-        path = which(program) if program else None
-        if program and not path:
-            reason = f"there is no program {program}"
-        elif path and untrusted and Path(path).resolve().is_relative_to(untrusted.resolve()):
-            reason = f"{program} is in the repository and runs only with --config"
-        else:
-            continue
-        console.show_warning(f"{name}: {reason}, so the one on PATH is used")
-        missing.append(name)
+        if program and not which(program):
+            console.show_warning(f"{name}: there is no program {program}, so the one on PATH is used")
+            missing.append(name)
     return replace(
         settings,
         kustomize=None if "kustomize" in missing else settings.kustomize,

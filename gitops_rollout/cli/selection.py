@@ -23,6 +23,7 @@ from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Pipeline, Settings, check_field_path
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import (
     Cache,
     Config,
@@ -172,6 +173,7 @@ def _declare_keywords(run: Callable[..., None], parameters: Iterable[Parameter])
 def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
     """Return the pipeline that the options select, or all pipelines of the settings if they select none."""
     settings = _settings_from_options(options) or load_settings(options.config)
+    settings = keep_trusted_programs(settings, options.config)
     pipelines = (
         settings.pipelines if options.pipeline is None else (select_pipeline(settings, options.pipeline),)
     )

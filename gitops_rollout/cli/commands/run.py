@@ -11,6 +11,7 @@ from pydantic import TypeAdapter, ValidationError
 
 from gitops_rollout.api.settings.field_types import Address
 from gitops_rollout.api.settings.settings import Settings
+from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import Config, LogFormat, OutputFormat
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.pipeline.settings_file import default_settings_file, load_settings
@@ -39,7 +40,9 @@ def run(
     Example:
       gitops-rollout run -c gitops-rollout.yaml --log-format json
     """
-    file = SettingsFile(config or default_settings_file(), partial(_load_with_default, metrics_listen))
+    file = SettingsFile(
+        config or default_settings_file(), partial(_load_with_default, metrics_listen, config)
+    )
     settings = file.read(file.path)
     start_logging(as_json=log_format is OutputFormat.JSON)
     # APScheduler warns about every tick that it skips because a pass is still running. That is expected.
@@ -48,9 +51,9 @@ def run(
     Service(settings, file).run()
 
 
-def _load_with_default(metrics_listen: str | None, path: Path) -> Settings:
+def _load_with_default(metrics_listen: str | None, config: Path | None, path: Path) -> Settings:
     """Load the settings, and use `--metrics-listen` if they have no `metricsListen`."""
-    settings = load_settings(path)
+    settings = keep_trusted_programs(load_settings(path), config)
     try:
         default = None if metrics_listen is None else TypeAdapter(Address).validate_python(metrics_listen)
     except ValidationError:
