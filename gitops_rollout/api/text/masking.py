@@ -70,7 +70,8 @@ _UNNAMED_CREDENTIALS = (
     re.compile(r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z))"),
     # Tokens with a known prefix: Hugging Face, GitHub, AWS, OpenAI, GitLab, NVIDIA, Slack, Google, and JWTs
     re.compile(
-        r"(?<![\w-])(hf_[A-Za-z0-9]{20,}|gh[pousr]_[A-Za-z0-9]{20,}|github_pat_\w{20,}|A[KS]IA[A-Z0-9]{16}"
+        r"(?<![\w-])(hf_[A-Za-z0-9]{20,}|ghs_[A-Za-z0-9]++_[\w-]{8,}+(?:\.[\w-]++)*+"
+        r"|gh[pousr]_[A-Za-z0-9]{20,}|github_pat_\w{20,}|A[KS]IA[A-Z0-9]{16}"
         r"|(?:sk|glpat|nvapi|xox[abeprs])-[\w-]{20,}|AIza[\w-]{30,}|eyJ[\w-]{8,}+\.[\w-]{8,}+\.[\w-]*+)"
     ),
 )

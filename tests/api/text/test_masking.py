@@ -112,7 +112,17 @@ def test_a_credential_is_masked_once(value):
 
 
 @pytest.mark.parametrize(
-    "prefix", ["hf_", "ghp_", "sk-", "glpat-", "nvapi-", "xoxb-", "eyJ12345678.12345678."]
+    "prefix",
+    [
+        "hf_",
+        "ghp_",
+        "ghs_1234567_eyJ12345678.12345678.",
+        "sk-",
+        "glpat-",
+        "nvapi-",
+        "xoxb-",
+        "eyJ12345678.12345678.",
+    ],
 )
 def test_a_known_token_shape_needs_no_name(prefix):
     assert mask_value({"args": ["login", prefix + SHAPE]}) == {"args": ["login", "***"]}
