@@ -233,7 +233,8 @@ class MetricsObserver:
             doubt = self.find_doubt(inputs.key, subject, own_pods, since, now)
         engine_gauges = _without_ended_pods(read(*in_flight_selectors(subject, since, now)), pods, now)
         if doubt and not engine_gauges:
-            self._record_failure(f"its drain is not measured, because {doubt}", inputs.key)
+            if not doubt.may_pass:
+                self._record_failure(f"its drain is not measured, because {doubt}", inputs.key)
             return Finding(Answer.UNKNOWN, str(doubt)), None
         router_gauges = read(
             router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
@@ -281,8 +282,14 @@ class MetricsObserver:
         self, key: WorkloadKey, subject: QuerySubject, pods: OwnPods, since: datetime, now: datetime
     ) -> Doubt | None:
         """Return why a revision's series may be another cluster's. Raises MetricsUnavailable."""
-        targets = read_targets(subject, since, now, self.metrics.at) if self.metrics else ()
-        return find_doubt(targets, pods, now, lambda: self.find_rival(key) if self.find_rival else "")
+
+        def judge(start: datetime) -> Doubt | None:
+            targets = read_targets(subject, start, now, self.metrics.at) if self.metrics else ()
+            return find_doubt(targets, pods, now, lambda: self.find_rival(key) if self.find_rival else "")
+
+        doubt = judge(since)
+        # The slices of a long span are long too, and would keep a deleted pod in view for many minutes.
+        return judge(now) if doubt and doubt.may_pass else doubt
 
     def _check_result(
         self, key: WorkloadKey, check: Check, step: StepChecks, step_doubt: Future[Doubt | None]
@@ -296,7 +303,8 @@ class MetricsObserver:
         try:
             doubt = None if why_unmeasurable(check, soak.subject) else step_doubt.result()
             if doubt and doubt.affects(check, soak.subject):
-                self._record_failure(str(doubt), key)
+                if not doubt.may_pass:
+                    self._record_failure(str(doubt), key)
                 return Finding(Answer.UNKNOWN, str(doubt))
             return _measure_check(check, step, self.metrics)
         except NoAnswer as error:

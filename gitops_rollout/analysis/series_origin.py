@@ -1,10 +1,11 @@
 """Detect series that may come from another cluster, whose pods have the same names and revisions as ours.
 
-Such series say nothing about a revision, good or bad. They show in one of two ways:
+Such series say nothing about a revision, good or bad. They show in one of three ways:
 
 - Prometheus pools several clusters. That takes proof, so that a single cluster is never held.
 - A pipeline of another cluster has the same workload and the same Prometheus. Then it takes proof that the
   series are ours: the address, UID or node of a pod that the cluster shows.
+- Prometheus still scrapes a pod that the cluster does not show, whatever its labels are.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -42,6 +43,7 @@ _ORIGIN_LABELS = (
     "project_id",
     "environment",
     "env",
+    *("site", "tenant_id", "__tenant_id__", "vm_account_id"),
 )
 """The further ones may also differ within a cluster, as when two servers scrape it."""
 _UID_LABELS = ("uid", "pod_uid", "k8s_pod_uid")
@@ -62,6 +64,8 @@ class Doubt:
     """The label that tells the clusters apart, if it is known."""
     own_value: str | None = None
     """This cluster's value of that label, if it is known."""
+    may_pass: bool = False
+    """Whether a pod that was deleted within the last time slice would explain it too."""
 
     def __str__(self) -> str:
         value = "<value>" if self.own_value is None else f'"{_printable(self.own_value)}"'
@@ -118,6 +122,11 @@ def find_doubt(
     is_unproven = not own or any(_is_scraped(target, now) for target in strangers)
     if is_unproven and (rival := find_rival()):
         return Doubt(f"pipeline {rival} has the same workload and the same Prometheus")
+    for target in strangers if pods else ():
+        name = target.labels.get("pod", "")
+        if name and name not in pods and _is_scraped(target, now):
+            cause = f"Prometheus scrapes a pod {_printable(name)}, which this cluster does not show"
+            return Doubt(cause, may_pass=True)
     return None
 
 

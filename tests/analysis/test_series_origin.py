@@ -59,7 +59,7 @@ def test_one_cluster_raises_no_doubt(case):
         ([target(region="eu"), target(OTHER, pod="chat-1", job="b", region="us")], '{region: "eu"}'),
         ([target(), target(OTHER, cluster="us")], '{cluster: ""}'),
         ([target(NAMED, prometheus="a"), target(NAMED, prometheus="b")], "{prometheus: <value>}"),
-        ([target(site="a"), target(OTHER, site="b")], "{<label>: <value>}"),
+        ([target(hall="a"), target(OTHER, hall="b")], "{<label>: <value>}"),
         ([target(NAMED, node="n1"), target(NAMED, node="n2")], "{<label>: <value>}"),
     ],
 )
@@ -72,9 +72,7 @@ def test_a_pod_that_the_cluster_lacks_and_that_has_another_origin_is_foreign():
     assert judge([target(), target(OTHER, pod="chat-1", env="staging")], PODS).label == "env"
 
 
-@pytest.mark.parametrize(
-    "targets", [[], [target(OTHER)], [target(NAMED)], [target(), target(OTHER, pod="chat-1")]]
-)
+@pytest.mark.parametrize("targets", [[], [target(OTHER)], [target(NAMED)]])
 def test_only_beside_a_rival_series_need_proof(targets):
     assert judge(targets, PODS) is None
     assert "pipeline staging has the same workload" in str(judge(targets, PODS, "staging"))
@@ -83,3 +81,9 @@ def test_only_beside_a_rival_series_need_proof(targets):
 def test_a_drain_keeps_no_series_if_two_clusters_share_an_address():
     assert keep_proven([target(cluster="eu"), target(OTHER, cluster="us")], PODS) == [target(cluster="eu")]
     assert keep_proven([target(cluster="eu"), target(cluster="us")], PODS) == []
+
+
+@pytest.mark.parametrize("label", ["tenant_id", "__tenant_id__", "vm_account_id", "site", "hall"])
+def test_a_scraped_pod_that_the_cluster_does_not_show_is_doubted(label):
+    doubt = judge([target(**{label: "a"}), target(OTHER, pod="chat-7", **{label: "b"})], PODS)
+    assert ('"a"' if label != "hall" else "chat-7, which this cluster does not show") in str(doubt)
