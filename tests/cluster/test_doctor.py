@@ -83,3 +83,12 @@ def test_parking_protects_from_an_upgrade_only_when_it_is_applied(groups: Stage)
     )
     groups.sync()
     assert groups.typed("doctor", "upgrade", "--kthena", "main").code == 0
+
+
+def test_pod_proxy_in_every_namespace_is_a_warning(canary: Stage) -> None:
+    def warns() -> bool:
+        return "kubectl delete clusterrolebinding" in canary.typed("doctor", "-o", "json").out
+
+    assert not warns()
+    canary.as_shipped("gitops-rollout-observe", "gitops-rollout-ask-frontends")
+    assert warns()

@@ -1,5 +1,6 @@
 """`init --deploy` for several clusters: the service's place, its accounts, and a central sync tool."""
 
+import base64
 import json
 import os
 import subprocess
@@ -21,7 +22,7 @@ from tests.onboarding.fleet import NAMES, contexts, fleet
 from tests.onboarding.manifests import argo, deployment, document, flux, holds, service
 from tests.programs import program
 from tests.project.checkout import build_kustomization
-from tests.servers.api_server import serve
+from tests.servers.api_server import serve, wait_until
 
 slow = pytest.mark.slow
 CONTEXTS = [f"--context={name}={name}" for name in NAMES]
@@ -376,8 +377,10 @@ def test_printed_commands_give_the_service_a_working_account(user, server, stagi
     staging.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "serving"}})
     for command in result["deployment"]["commands"][:2]:
         subprocess.run(["sh", "-c", command], check=True)
-    written = Path("other-clusters.kubeconfig")
-    assert written.stat().st_mode & 0o077 == 0
+    assert "token:" not in "".join(file.read_text() for file in Path().glob("*") if file.is_file())
+    secret = server.ask("GET", "/api/v1/namespaces/gitops-rollout/secrets/gitops-rollout-git").body
+    written = user.folder / "in-the-pod"
+    written.write_bytes(base64.b64decode(secret["data"]["kubeconfig"]))
 
     def may(request):
         command = [kubectl, f"--kubeconfig={written}", "--context=staging", "auth", "can-i"]
@@ -390,3 +393,10 @@ def test_printed_commands_give_the_service_a_working_account(user, server, stagi
     assert not may("create pods --subresource=proxy -n kube-system")
     assert not may("create clusterrolebindings")
     assert "Deployment" in read_cluster(ClusterSettings("staging", str(written))).served
+
+    staging.ask("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/gitops-rollout-observe")
+    wait_until(lambda: not may("list pods -n gitops-rollout"))
+    refused = subprocess.run(
+        ["sh", "install/create-kubeconfig.sh"], check=False, capture_output=True, text=True
+    )
+    assert (refused.returncode, "refuses the service's token" in refused.stderr) == (1, True)

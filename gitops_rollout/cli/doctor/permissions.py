@@ -68,6 +68,18 @@ def check_permissions(
     return Finding(Answer.YES)
 
 
+def check_wide_proxy(ask_cluster: Callable[[Permission], bool]) -> Iterator[tuple[str, Finding]]:
+    """Warn if the account may call every pod. A person who may read all Secrets is not the service."""
+    if ask_cluster(Permission("", "pods/proxy", "", "get")) and not ask_cluster(
+        Permission("", "secrets", "", "get")
+    ):
+        message = (
+            "this account may call any pod in any namespace. Bind the role gitops-rollout-ask-frontends only "
+            "where a graph runs, and then run: kubectl delete clusterrolebinding gitops-rollout-ask-frontends"
+        )
+        yield "rights: pods/proxy", Finding(Answer.UNKNOWN, message)
+
+
 def _describe_missing(permissions: Iterable[Permission], ask_cluster: Callable[[Permission], bool]) -> str:
     """Return "" if none is missing. Each is tried cluster-wide first, to save one request per namespace."""
     is_allowed = cache(ask_cluster)

@@ -24,6 +24,7 @@ from gitops_rollout.cli.doctor.metric_checks import check_connection, try_metric
 from gitops_rollout.cli.doctor.permissions import (
     check_permissions,
     check_room_permissions,
+    check_wide_proxy,
     required_permissions,
 )
 from gitops_rollout.cli.doctor.policy_checks import check_attached_policies
@@ -115,6 +116,7 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         ):
             yield f"rights: {purpose}", check_permissions(permissions, access.has_permission)
         yield "rights: room", check_room_permissions(resource_name_of, access.has_permission)
+        yield from check_wide_proxy(access.has_permission)
         if runner.pipeline.makes_dry_runs:
             yield "rights: dry run", check_dry_run_permissions(fleet, resource_name_of, access.has_permission)
         yield from _check_sync_access(runner, runner.cluster_observer, fleet, access.has_permission)

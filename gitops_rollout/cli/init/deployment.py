@@ -86,7 +86,7 @@ class Deployment:
         for remote in remotes:
             yield f"{remote.kubectl} apply -k {shlex.quote(str(self.folder / remote.folder))}"
         if remotes:
-            yield f"sh {shlex.quote(str(self.folder / KUBECONFIG_SCRIPT))}  # do not commit its output"
+            yield f"sh {shlex.quote(str(self.folder / KUBECONFIG_SCRIPT))}"
         # Before the sync objects: an ApplicationSet that cannot read Git waits minutes before it tries again.
         yield f"sh {shlex.quote(str(self.folder / SECRETS_SCRIPT))}"
         for remote in remotes:

@@ -23,6 +23,7 @@ from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, build_pod
 from gitops_rollout.onboarding.deploy.remote_access import (
     KUBECONFIG_SCRIPT,
     build_account,
+    build_frontend_rights,
     build_probe_rights,
     render_kubeconfig_script,
 )
@@ -30,6 +31,7 @@ from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for, render_
 from gitops_rollout.onboarding.deploy.source_objects import (
     _find_opted_in,
     keep_workloads_needing_labels,
+    list_graph_namespaces,
     read_sources,
     with_source_objects,
 )
@@ -136,7 +138,7 @@ def build_installation(  # noqa: PLR0913
     elsewhere = [(kubectl_for(site.place), setup) for site in others for setup in site.setups.values()]
     files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(own.setups.values()), kubectl, elsewhere)
     if others:
-        files[KUBECONFIG_SCRIPT] = render_kubeconfig_script([site.place for site in others])
+        files[KUBECONFIG_SCRIPT] = render_kubeconfig_script([site.place for site in others], kubectl)
     remotes = tuple(Remote(kubectl_for(site.place), site.folder, tuple(site.setups)) for site in others)
     return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes, remotes)
 
@@ -182,7 +184,8 @@ def _render_site(  # noqa: PLR0913
     applied = _find_applied_resources(sources, notes)
     delegated = _find_delegated_rules(sources, notes)
     reads_sync = any(pipeline.sync_cluster for pipeline in site.synced)
-    rights = {}
+    namespaces = list_graph_namespaces(source, pipelines) if source else set()
+    rights = {"frontends.yaml": build_frontend_rights(namespaces)}
     if folder:
         resources = ["account"]
         files = service.render_account(
@@ -194,12 +197,9 @@ def _render_site(  # noqa: PLR0913
             delegated=delegated,
             reads_sync=reads_sync,
         )
-        namespaces = {namespace for namespace, _ in probed}
-        rights["probe.yaml"] = build_probe_rights(namespaces)
-        if absent := namespaces - {namespace_of(value) for value in site.facts.objects}:
-            notes.to_do.append(
-                f"Before you apply {folder}, create the namespace {first_few(sorted(absent))} there."
-            )
+        probed_namespaces = {namespace for namespace, _ in probed}
+        rights["probe.yaml"] = build_probe_rights(probed_namespaces)
+        namespaces |= probed_namespaces
     else:
         resources = ["service"]
         files = service.render_service(
@@ -211,6 +211,11 @@ def _render_site(  # noqa: PLR0913
             applied=applied,
             delegated=delegated,
             reads_sync=reads_sync,
+        )
+    if absent := namespaces - {namespace_of(value) for value in site.facts.objects}:
+        notes.to_do.append(
+            f"Before you apply {folder or 'the installation'}, create the namespace "
+            f"{first_few(sorted(absent))} in its cluster."
         )
     if any(pipeline.cluster and pipeline.cluster.status for pipeline in pipelines):
         notes.to_do.append("`cluster.status` needs the CRDs of manifests/crds.")

@@ -10,8 +10,6 @@ from gitops_rollout.onboarding.proposal.home import PLACE_FIELDS
 SECRET_FOLDER = "/run/secrets/gitops-rollout"  # noqa: S105  # where deploy/base mounts the Secret
 _POD_ONLY: Object = {"listen": "0.0.0.0:8080", "cache": "/var/cache/gitops-rollout"}
 _MACHINE_ONLY = ("kustomize", "helm", "metricsListen")
-_OTHER_CLUSTERS = "other-clusters.kubeconfig"
-"""The file to ask for. The user's own kubeconfig may hold an administrator's login."""
 _DEFAULT_TOKEN = "token"  # noqa: S105  # the name of a file
 
 
@@ -23,6 +21,8 @@ class PodSettings:
     files: dict[str, str] = field(default_factory=dict)
     """The path on the user's machine, by key of the Secret."""
     to_do: list[str] = field(default_factory=list)
+    has_other_clusters: bool = False
+    """Whether the Secret also needs the key `kubeconfig`, which no file of that machine holds."""
 
     def mount(self, setting: str, path: str) -> str:
         """Add a file to the Secret, under a key named after its setting. Return its path in the pod."""
@@ -73,7 +73,8 @@ def _in_cluster(pipeline: Object, home: Object, pod: PodSettings) -> Object:
             kept = {name: value for name, value in cluster.items() if name not in ("context", "kubeconfig")}
             changed[setting] = {"inCluster": True, **kept}
         elif cluster:
-            changed[setting] = {**cluster, "kubeconfig": pod.mount("kubeconfig", _OTHER_CLUSTERS)}
+            changed[setting] = {**cluster, "kubeconfig": f"{SECRET_FOLDER}/kubeconfig"}
+            pod.has_other_clusters = True
     return changed
 
 

@@ -6,18 +6,20 @@ from collections.abc import Collection, Sequence
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.pod_settings import _OTHER_CLUSTERS
 from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for
-from gitops_rollout.onboarding.deploy.service import NAMESPACE
+from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
 
 KUBECONFIG_SCRIPT = "create-kubeconfig.sh"
 _TOKEN = "gitops-rollout-token"  # noqa: S105  # the name of a Secret
 _RBAC = "rbac.authorization.k8s.io"
 _SCRIPT = f"""#!/bin/sh
-# Write the kubeconfig with which the service reaches the other clusters. Do not commit that file.
+# Give the service a kubeconfig for the other clusters, in its Secret. KUBECONFIG_FILE gets a copy.
 # It has the addresses of your own kubeconfig; the service's pod must be able to reach them.
 set -eu
-file=${{KUBECONFIG_FILE:-{_OTHER_CLUSTERS}}} clusters= users= contexts=
+umask 077
+file=$(mktemp) clusters= users= contexts=
+trap 'rm -f "$file"' EXIT
+trap 'exit 1' HUP INT TERM
 add() {{
   name=$1
   shift
@@ -28,11 +30,22 @@ add() {{
   clusters="$clusters{{name: $name, cluster: $cluster}}, "
   users="$users{{name: $name, user: {{token: $token}}}}, "
   contexts="$contexts{{name: $name, context: {{cluster: $name, user: $name}}}}, "
+  printf 'apiVersion: v1\\nkind: Config\\nclusters: [%s]\\nusers: [%s]\\ncontexts: [%s]\\n' \\
+    "$clusters" "$users" "$contexts" >"$file"
+  printf 'current-context: %s\\n' "$name" >>"$file"
+  kubectl --kubeconfig="$file" --request-timeout=30s --namespace={NAMESPACE} get pods >/dev/null || {{
+    echo "The cluster $name refuses the service's token. Its address must accept the tokens of service" >&2
+    echo "accounts, which a login proxy or GKE's DNS endpoint may not. Use a context with another one." >&2
+    exit 1
+  }}
 }}
 """
-_WRITE = """umask 077
-printf 'apiVersion: v1\\nkind: Config\\nclusters: [%s]\\nusers: [%s]\\ncontexts: [%s]\\n' \\
-  "$clusters" "$users" "$contexts" >"$file"
+_SAVE = f"""[ -z "${{KUBECONFIG_FILE:-}}" ] || cp "$file" "$KUBECONFIG_FILE"
+kube apply --filename="$(dirname "$0")/{NAMESPACE_FILE}"
+# With a field manager of its own, it keeps the Secret's other keys.
+kube create secret generic gitops-rollout-git --namespace={NAMESPACE} --from-file=kubeconfig="$file" \\
+  --dry-run=client --output=yaml |
+  kube apply --server-side --force-conflicts --field-manager=gitops-rollout-kubeconfig --filename=-
 """
 
 
@@ -55,19 +68,32 @@ def build_probe_rights(namespaces: Collection[str]) -> list[Object]:
     """Return the roles for the probe, whose requests go through the API server from outside a cluster."""
     objects: list[Object] = []
     name = "gitops-rollout-probe"
+    rule: Object = {"apiGroups": [""], "resources": ["pods/proxy"], "verbs": ["get", "create"]}
     for namespace in sorted(namespaces):
-        header: Object = {"apiVersion": f"{_RBAC}/v1", "metadata": {"name": name, "namespace": namespace}}
-        rule: Object = {"apiGroups": [""], "resources": ["pods/proxy"], "verbs": ["get", "create"]}
-        binding: Object = {
-            "roleRef": {"apiGroup": _RBAC, "kind": "Role", "name": name},
-            "subjects": [{"kind": "ServiceAccount", "name": NAMESPACE, "namespace": NAMESPACE}],
-        }
-        objects += [{**header, "kind": "Role", "rules": [rule]}, {**header, "kind": "RoleBinding", **binding}]
+        metadata: Object = {"name": name, "namespace": namespace}
+        objects.append({"apiVersion": f"{_RBAC}/v1", "metadata": metadata, "kind": "Role", "rules": [rule]})
+        objects.append(_bind("Role", name, namespace))
     return objects
 
 
-def render_kubeconfig_script(places: Sequence[Object]) -> str:
+def build_frontend_rights(namespaces: Collection[str]) -> list[Object]:
+    """Return the bindings that let the service query the frontends of graphs."""
+    return [_bind("ClusterRole", "gitops-rollout-ask-frontends", name) for name in sorted(namespaces)]
+
+
+def _bind(kind: str, role: str, namespace: str) -> Object:
+    return {
+        "apiVersion": f"{_RBAC}/v1",
+        "metadata": {"name": role, "namespace": namespace},
+        "kind": "RoleBinding",
+        "roleRef": {"apiGroup": _RBAC, "kind": kind, "name": role},
+        "subjects": [{"kind": "ServiceAccount", "name": NAMESPACE, "namespace": NAMESPACE}],
+    }
+
+
+def render_kubeconfig_script(places: Sequence[Object], kubectl: str = "kubectl") -> str:
+    """`kubectl` is the command that reaches the service's own cluster."""
     calls = (
         f"add {shlex.quote(json.dumps(text(place['context'])))} {kubectl_for(place)}\n" for place in places
     )
-    return _SCRIPT + "".join(calls) + _WRITE
+    return _SCRIPT + "".join(calls) + f'kube() {{ {kubectl} "$@"; }}\n' + _SAVE

@@ -55,7 +55,7 @@ def render_service(  # noqa: PLR0913
     repository, tag = name.rsplit(":", 1) if ":" in name.rpartition("/")[2] else (name, "")
     new_image = {"newName": repository, "newTag": tag or ("" if digest else "latest"), "digest": digest}
     needed = set(_server_ports(pod.document, cluster))
-    if "kubeconfig" in pod.files and "deploy/components/observe" not in components:
+    if pod.has_other_clusters and "deploy/components/observe" not in components:
         needed.add(6443)  # of the other clusters' API servers
     ports = sorted(needed - set(_OPEN_PORTS), key=str)
     opened: list[Json] = [
@@ -118,10 +118,8 @@ def _fit_roles(
     policy_kinds = find_ungranted("observe", cluster.policies.resources if cluster.policies else ())
     if names and policy_kinds:
         patches.append(_patch("ClusterRole", _grant(policy_kinds, "list"), name=_OBSERVE_ROLE))
-    if reads_sync and not names:  # no workload runs there, so the service calls no pod
+    if reads_sync and not names:
         names = ["observe"]
-        emptied: list[Json] = [{"op": "replace", "path": "/rules", "value": []}]
-        patches.append(_patch("ClusterRole", emptied, name="gitops-rollout-ask-frontends"))
     granted = _grant(applied, "get list create patch delete")
     granted += [{"op": "add", "path": "/rules/-", "value": rule} for rule in delegated]
     if granted:

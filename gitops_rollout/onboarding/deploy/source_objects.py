@@ -7,6 +7,7 @@ from gitops_rollout.api.json_values import Object, mapping, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
+from gitops_rollout.kinds.protocol import ROUTER
 from gitops_rollout.kinds.registry import kind_of
 from gitops_rollout.onboarding.deploy.monitors import MONITOR_KINDS, needs_labels
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
@@ -53,6 +54,16 @@ def _find_opted_in(files: SourceFiles, pipelines: Sequence[Pipeline]) -> dict[Wo
         for source in read_sources(files, pipelines)
         for key, spec in source.specs.items()
         if source.kinds[key.kind].needs_opt_in
+    }
+
+
+def list_graph_namespaces(files: SourceFiles, pipelines: Sequence[Pipeline]) -> set[str]:
+    """Return the namespaces of the workloads whose frontends the service queries."""
+    return {
+        key.namespace
+        for source in read_sources(files, pipelines)
+        for key, spec in source.specs.items()
+        if ROUTER in source.kinds[key.kind].roles(spec.text).values()
     }
 
 

@@ -126,7 +126,8 @@ rules:
   resources: [applications, applicationsets, appprojects]
   verbs: [list]
 ---
-# Lets the service query the frontends of Dynamo graphs through the API server. Only graphs need it.
+# Lets the service query the frontends of Dynamo graphs through the API server. It reaches any pod, so bind it
+# only in the namespaces that have a graph.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
