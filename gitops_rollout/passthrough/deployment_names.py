@@ -8,19 +8,20 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.autoscalers.targets import _FOLLOWING_KINDS
 from gitops_rollout.kinds.deployment.manifest import KIND
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _IN_TEXT = r"""(?<![\w.-])deploy(?:ments?)?(?:\.apps)?(?:/|\s+|=~?\\?["']){}(?![\w.-])"""
 """As in kubectl's arguments, an API path, or a label matcher of kube-state-metrics."""
+_TYPE_FIELDS = ("kind", "resource", "type")
 
 
 def warn_of_named_deployment(source: Source, key: WorkloadKey) -> Iterator[Problem]:
     """Yield a warning for each such object. Autoscalers are left out, because they follow the rename."""
     if key.kind != KIND:
         return
-    pattern = re.compile(_IN_TEXT.format(re.escape(key.name)))
+    pattern = re.compile(_IN_TEXT.format(re.escape(key.name)), re.IGNORECASE)
     targeting = _find_targeting(source, key)
     for found in _list_referrers(source, key):
         if found not in targeting and _names(source.passthrough[found].value, key, found.namespace, pattern):
@@ -57,15 +58,31 @@ def _list_referrers(source: Source, key: WorkloadKey) -> Iterator[ObjectKey]:
 
 def _targets(value: Json, key: WorkloadKey, namespace: str) -> bool:
     for field, member in mapping(value).items():
-        references = (
-            sequence(member) or [member] if field.lower().endswith(("targetref", "targetrefs")) else []
-        )
-        for reference in references:
-            place = text(at(reference, "namespace")) or namespace
-            kind = text(at(reference, "kind")) or key.kind
-            if WorkloadKey(place, kind, text(at(reference, "name"))) == key:
+        is_reference = field.lower().endswith(("targetref", "targetrefs"))
+        for reference in (sequence(member) or [member]) if "target" in field.lower() else ():
+            if _refers_to(reference, key, namespace, needs_type=not is_reference):
                 return True
     return any(_targets(member, key, namespace) for member in (*sequence(value), *mapping(value).values()))
+
+
+def _refers_to(reference: Json, key: WorkloadKey, namespace: str, *, needs_type: bool = True) -> bool:
+    """Read a mapping with a name, or a string such as `deployment/chat`."""
+    if isinstance(reference, str):
+        spelling, _, name = reference.rpartition("/")
+        reference = {"kind": spelling, "name": name}
+    if at(reference, "name") != key.name or (text(at(reference, "namespace")) or namespace) != key.namespace:
+        return False
+    spellings = [
+        text(value) for field, value in mapping(reference).items() if field.lower().endswith(_TYPE_FIELDS)
+    ]
+    return any(_spells(spelling, key.kind) for spelling in spellings) or not (needs_type or any(spellings))
+
+
+def _spells(spelling: str, kind: str) -> bool:
+    """Accept any case, the plural and the short name, also beside a group or version: `deployments.apps`."""
+    words = re.split(r"[./:\s]", spelling.lower())
+    found = (kind_named(word) or kind_named(word.removesuffix("s")) for word in words)
+    return any(each is not None and each.kind == kind for each in found)
 
 
 def _names(value: Json, key: WorkloadKey, namespace: str, pattern: re.Pattern[str]) -> bool:
@@ -74,8 +91,10 @@ def _names(value: Json, key: WorkloadKey, namespace: str, pattern: re.Pattern[st
     if isinstance(value, list):
         words = " ".join(member for member in value if isinstance(member, str))
         return any(_names(member, key, namespace, pattern) for member in (words, *value))
-    if (at(value, "kind"), at(value, "name")) == (KIND, key.name):
-        return (at(value, "namespace") or namespace) == key.namespace
+    if _refers_to(value, key, namespace):
+        return True
+    if namespace == key.namespace and key.name in (at(value, "deployment"), at(value, "deploymentName")):
+        return True
     if key.name in sequence(at(value, "resourceNames")):
         resources = sequence(at(value, "resources"))
         return namespace in ("", key.namespace) and any(

@@ -203,7 +203,7 @@ class SourceObjects(_LazyDocuments[ObjectKey, SourceObject]):
     @cached_property
     def mentioning_deployments(self) -> list[ObjectKey]:
         """The objects that may refer to a Deployment, or to any workload as their target."""
-        return [key for key in sorted(self) if b"eploy" in self.raw(key) or b"argetRef" in self.raw(key)]
+        return [key for key in sorted(self) if re.search(rb"(?i)deploy|target(?!port)", self.raw(key))]
 
     def neighbours(self, namespace: str) -> Neighbours:
         return self._neighbours.get(namespace) or Neighbours()

@@ -45,6 +45,16 @@ def validate(folder, *objects, replicas=1, **policy):
         (scaler(), 1),
         (scaler() | {"spec": {"targetRefs": [{"kind": "Deployment", "name": "chat"}]}}, 1),
         (scaler() | {"spec": {"targetRefs": [{"kind": "Service", "name": "chat"}]}}, 0),
+        *(
+            (scaler() | {"spec": {"targetRef": {"kind": spelling, "name": "chat"}}}, 1)
+            for spelling in ("deployment", "Deployments", "deploy", "apps/v1/Deployment")
+        ),
+        (scaler() | {"spec": {"target": {"resource": "deployments.v1.apps", "name": "chat"}}}, 1),
+        (scaler() | {"spec": {"scaleTarget": "Deployment/chat"}}, 1),
+        (scaler() | {"spec": {"workload": {"type": "deployment", "name": "chat"}}}, 1),
+        (scaler() | {"spec": {"deploymentName": "chat"}}, 1),
+        (scaler() | {"spec": {"target": {"name": "chat"}}}, 0),
+        (scaler(resource="services"), 0),
         (scaler("HTTPScaledObject"), 0),
         (scaler(namespace="other"), 0),
     ],
