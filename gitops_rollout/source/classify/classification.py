@@ -387,8 +387,8 @@ def _classify_workload(
 ) -> tuple[SourceItem, bytes]:
     if list_open_variables(value):
         remedy = (
-            "a revision must be known in full. Let the pods read it from a Secret or ConfigMap, as with "
-            "`secretKeyRef`"
+            "a revision must be known in full. If the value is no secret, write it out, which restarts no "
+            "pod. Otherwise let the pods read it with `secretKeyRef`, which restarts them once"
         )
         return replace(item, category=ItemCategory.REFUSED).with_problem(
             refuse_open_variables(value, remedy)

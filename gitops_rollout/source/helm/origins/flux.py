@@ -24,8 +24,9 @@ from gitops_rollout.source.retired_owners import read_record
 
 _MAX_NAME_LENGTH = 53
 _NOT_IN_GIT = (
-    "its values are secret, and rendering would write them into Git. Let the pods refer to a Secret instead, "
-    "as with `secretKeyRef` or the chart's value for an existing Secret"
+    "its values are secret, and rendering would write them into Git. Move those that are no secret into "
+    "`values`, which restarts no pod. For the others, let the pods refer to a Secret, as with `secretKeyRef` "
+    "or the chart's value for an existing Secret"
 )
 _SUSPENDED = Problem(
     code="NO_EFFECT",

@@ -133,7 +133,9 @@ class Lookup:
             raise unsupported(path, "it is in another Git repository. Move those files into this one")
         if not _is_branch(revision, source.branch):
             raise unsupported(
-                path, f"it follows {revision[:60]!r}, but the pipeline reads the branch {source.branch}"
+                path,
+                f"it follows {revision[:60]!r}, but the pipeline reads the branch {source.branch}. Let it "
+                "follow that branch, which restarts no pod while its files are the same in both",
             )
 
     def locate(self, release: SourceItem, written: str) -> str:
