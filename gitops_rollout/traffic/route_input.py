@@ -83,7 +83,8 @@ class RouteInput:
         if component or parse_backend(self.routing.gateway.backend) is not Backend.POOL:
             return component
         roles = self.roles
-        entries = set(map(roles.choose_entry, roles.list_shared(self.neighbours)))
+        pools = roles.list_shared(self.neighbours) or roles.by_pool(self.neighbours).values()
+        entries = set(map(roles.choose_entry, pools))
         return entries.pop() if len(entries) == 1 else ""
 
     @property

@@ -43,6 +43,15 @@ def propose_automatic(user, namespace):  # noqa: F811
     return run_init
 
 
+def test_a_pool_of_one_role_gets_no_component_that_would_outlast_it(propose_automatic, user):
+    narrow = [
+        text.replace("matchLabels: {app: chat}", "matchLabels: {llm-d.ai/role: decode}") for text in AROUND
+    ]
+    assert narrow != [*AROUND]
+    policy = user.policy(propose_automatic(pairs(groups=4), *narrow))
+    assert (policy["route"], "component" in policy["gateway"]) == ("HTTPRoute/chat", False)
+
+
 def test_a_route_to_a_pool_of_both_roles_is_found(propose_automatic, user):
     workload = propose_automatic(pairs(groups=4), *AROUND)
     policy = user.policy(workload)

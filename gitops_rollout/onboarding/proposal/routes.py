@@ -152,7 +152,11 @@ class RouteFinder:
         component = roles.choose_entry(reached)
         endpoint = reached[component]
         # Each revision's pool gets all roles of this one, which each pass reads from it.
-        fields = _backend_fields(component, endpoint) if len(reached) == 1 else {}
+        pooled = RouteFields(gateway=GatewayModel.model_construct(backend=Backend.POOL.value))
+        written = self.source.passthrough.neighbours(backend.namespace)
+        implied = RouteInput(spec.key, kind, spec.text, pooled, neighbours=written).component
+        is_implied = is_pool and roles.endpoints and (len(reached) > 1 or implied == component)
+        fields = {} if is_implied else _backend_fields(component, endpoint)
         if is_pool:
             fields["backend"] = backend.kind
         port = pod_port(neighbours.get(backend.kind, backend.name))
