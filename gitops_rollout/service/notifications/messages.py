@@ -36,6 +36,8 @@ class RolloutNotification:
 
     id: str
     row: Row
+    has_completed: bool = False
+    """Whether the last rollout has ended, although the row already shows the next."""
 
     @property
     def headline(self) -> str:
@@ -48,6 +50,7 @@ class RolloutNotification:
         row = self.row
         step = f", step {row.position.number} of {len(row.position.steps)}" if row.position else ""
         lines = (
+            ("Completed", f"{row.stable} is now stable" if self.has_completed else ""),
             ("Health", f"{row.health.replace('-', ' ')} ({row.state}){step}"),
             ("Change", row.change.summary) if row.change else ("Revision", row.stable),
             *(("Problem", problem) for problem in row.problems[:_MAX_LISTED_FAILURES]),
@@ -191,10 +194,15 @@ def rollout_notifications(sent: SentStamps, rows: Iterable[Row]) -> Iterator[Rol
         new_and_at_rest = row.place not in sent and row.urgency == AT_REST
         is_silent = row.state == PASS_DUE or (row.state in SILENT_STATES and row.health is not Health.FAILED)
         is_sent = sent.get(row.place) in (current, current + _FAILED_SUFFIX)
-        if not is_silent and not new_and_at_rest and not is_sent:
+        has_completed = bool(row.candidate) and _was_candidate(row.stable, sent.get(row.place, ""))
+        if (has_completed or not is_silent) and not new_and_at_rest and not is_sent:
             since = row.waiting.since if row.waiting else ""
             identity = f"{row.place} {current} {since}{row.since if row.outage else ''}"
-            yield RolloutNotification(_digest(identity), row)
+            yield RolloutNotification(_digest(identity), row, has_completed)
+
+
+def _was_candidate(revision: str, stamp: str) -> bool:
+    return bool(revision) and stamp.split(" ")[1:2] == revision.split(" ")[:1]
 
 
 def _cloud_event(message: Message, now: datetime) -> object:

@@ -274,3 +274,12 @@ def test_a_failure_is_sent_when_it_begins_and_ends_but_not_after_a_restart(tmp_p
         )
         counts.append(len(set(recorder.ids)))
     assert counts == [1, 1, 1, 2, 2, 3]
+
+
+def test_a_rollout_that_ends_into_a_queued_one_is_announced_once(tmp_path: Path) -> None:
+    recorder = RecordingReceiver()
+    running = replace(waiting_row("complete"), stable="r1", candidate="r2 (new image)")
+    queued = replace(STABLE_ROW, state="Soaking", stable="r2 (new image)", candidate="r3")
+    for row in (STABLE_ROW, running, queued, queued):
+        Notifier(recorder, NotificationFormat.SLACK, FileDeliveryRecord(tmp_path / "told")).notify([row], NOW)
+    assert len(recorder.ids) == 2
