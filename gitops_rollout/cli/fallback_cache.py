@@ -75,10 +75,15 @@ class FallbackCache:
 
 
 @contextmanager
-def open_for_reading(selected: SelectedPipeline) -> Iterator[PipelineRunner]:
-    """Open a pipeline for a command that publishes nothing, in a copy of its cache if a pass holds that."""
+def open_for_reading(selected: SelectedPipeline, *, takes_long: bool = False) -> Iterator[PipelineRunner]:
+    """Open a pipeline for a command that publishes nothing, in a copy of its cache if a pass holds that.
+
+    A command that `takes_long` always works in a copy, or a pass would fail while it waits for the lock.
+    """
     settings, pipeline = selected.settings, selected.pipeline
     with ExitStack() as stack:
+        if takes_long and pipeline_cache_folder(settings, pipeline).is_dir():
+            settings = stack.enter_context(borrow_cache(settings, pipeline))
         try:
             _await_locks(settings, pipeline, LOCK_SECONDS)
             runner = stack.enter_context(open_pipeline(settings, pipeline))

@@ -22,7 +22,7 @@ from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
 from gitops_rollout.cli.selected import SelectedPipeline
-from gitops_rollout.cli.selection import parse_kthena_option, with_pipeline
+from gitops_rollout.cli.selection import for_each_pipeline, parse_kthena_option, with_pipeline
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.kinds.dynamograph.revision.controller_upgrade import predict_dynamo_upgrade
@@ -58,9 +58,9 @@ doctor = typer.Typer(
 
 
 @doctor.command()
-@with_pipeline
+@for_each_pipeline
 def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> None:
-    """Check a pipeline's repositories, forge, cluster permissions and metrics.
+    """Check each pipeline's repositories, forge, cluster permissions and metrics.
 
     This is the default subcommand of `doctor`. To test pushing, it creates one branch below
     gitops-rollout/gate and deletes it again; nothing else changes.
@@ -69,15 +69,17 @@ def check(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT) -> No
     """
     if where.uses_user_token:
         raise BadSettings("doctor tests the service's credentials: run it without a token of your own")
-    with open_for_reading(where) as runner, console.spinner("Checking the pipeline"):
+    with open_for_reading(where, takes_long=True) as runner, console.spinner("Checking the pipeline"):
         findings = run_doctor_checks(runner)
     if form is OutputFormat.JSON:
         rows: list[Json] = [
             {"check": name, "fine": finding.answer.value, "what": finding.description}
             for name, finding in findings.items()
         ]
-        console.show_json({"checks": rows})
+        console.show_json({"pipeline": where.pipeline.name, "checks": rows})
     else:
+        if len(where.settings.pipelines) > 1:
+            console.out.print(f"Pipeline {where.pipeline.name}", style="bold", markup=False)
         _show_findings(findings)
     failed = any(finding.answer is Answer.NO for finding in findings.values())
     raise typer.Exit(ExitCode.REFUSED if failed else ExitCode.FINE)

@@ -100,6 +100,12 @@ def test_workload_absent_from_staging_does_not_wait_and_everybody_is_warned(team
     assert rows["after staging"]["what"] == "found the counterpart of 1 workload"
 
 
+def test_doctor_checks_every_pipeline(team: Team) -> None:
+    commit_image(team, "engine:2")
+    result = run("doctor", "--config", write_settings(team), "-o", "json")
+    assert (result.code, {each["pipeline"] for each in result.json}) == (0, {"staging", "production"})
+
+
 def gates(team):
     return [name for name in gitrepo.branches(team.output) if "/gate/" in name]
 
