@@ -27,6 +27,8 @@ class Component(StrEnum):
     """Accessing the cluster for anything else."""
     METRICS = "metrics"
     NOTIFICATION = "notification"
+    HAND_OVER = "hand-over"
+    """Keeping the workloads' old owners stopped."""
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -1,25 +1,30 @@
 """The end of `adopt --take`: commit the change that keeps the stopped owners out of a rebuilt cluster."""
 
-from dataclasses import dataclass, field
+import time
+from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.source_commit import open_source_copy
-from gitops_rollout.cluster.sync_tools.hand_over import Survey
-from gitops_rollout.cluster.sync_tools.owners import OwnerState
+from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
+from gitops_rollout.cluster.sync_tools.owners import Obstacle, OwnerState, with_obstacles
+from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, tool_object
 from gitops_rollout.errors import Refused
+from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.retirement.retiring import Retirement, Retirer
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.pipeline.runner import PipelineRunner
 from gitops_rollout.report.printed_commands import complete_text
-from gitops_rollout.source.retired_owners import RetirementRecord, read_record
+from gitops_rollout.source.retired_owners import RECORD_FILE, RetirementRecord, read_record
 
 _MESSAGE = """Record the hand-over to gitops-rollout
 
 A rebuilt cluster starts the output instead of the workloads' old owners.
 Those stay in Git, stopped, so that nothing is pruned."""
 _DANGER = "a cluster that is rebuilt from Git would not know of the hand-over"
+_ROUNDS = 60
+_ROUND_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,11 +34,18 @@ class RetirementResult:
     next_step: str = ""
     record: RetirementRecord = field(default_factory=RetirementRecord)
     """The record before this run."""
+    has_checkout: bool = False
+    is_unfinished: bool = False
+    """Whether Git would still start an owner, and not only because the user has yet to push."""
+
+    @property
+    def retired(self) -> set[ObjectName]:
+        recorded = (entry for entry in self.record.owners if entry.kind in API_VERSIONS)
+        names = {tool_object(entry.kind, entry.namespace, entry.name) for entry in recorded}
+        return names.union(self.plan.retired if self.is_committed else ())
 
     def is_retired(self, name: ObjectName) -> bool:
-        recorded = ((entry.kind, entry.namespace, entry.name) for entry in self.record.owners)
-        is_new = self.is_committed and name in self.plan.retired
-        return is_new or (name.kind, name.namespace, name.name) in recorded
+        return name in self.retired
 
     def to_json(self) -> Object:
         return {
@@ -42,11 +54,14 @@ class RetirementResult:
             "committed": self.is_committed,
             "next": self.next_step,
             "warnings": [*self.plan.warnings],
+            "finished": not (self.is_unfinished or self.plan.holds or self.next_step),
         }
 
     def show(self, cli_options: str) -> None:
         for warning in self.plan.warnings:
             console.show_warning(warning)
+        for hold in self.plan.holds.values():
+            console.show_message("to do:", f"{hold} To go on without that, add: --accept {hold.id}")
         if self.is_committed:
             retired = f", and retires {first_few(self.plan.retired)}" if self.plan.retired else ""
             console.show_message("note", f"a new commit records the hand-over in Git{retired}")
@@ -54,30 +69,106 @@ class RetirementResult:
             console.show_message("to do:", complete_text(self.next_step, cli_options))
 
 
+@dataclass(frozen=True)
+class Retiring:
+    """The Git side of one run of `adopt`."""
+
+    runner: PipelineRunner
+    commit: str
+    """The source's newest."""
+    accepted: frozenset[str] = frozenset()
+    commits: bool = False
+    pushes: bool = False
+
+    def preview(self, survey: Survey) -> RetirementResult:
+        """Return the result that a hand-over would have, so that its holds are known before it begins."""
+        if not survey.owners:
+            return RetirementResult()
+        return replace(self, commits=False, pushes=False).run(_as_if_stopped(survey))
+
+    def stop_by_commit(self, hand_over: HandOver, survey: Survey) -> Survey:
+        """Retire the owners first, and wait until Argo CD ignores those that no sync window can stop."""
+        result = self.run(_as_if_stopped(survey))
+        if result.next_step:
+            raise Refused(f"the hand-over was not made. {result.next_step}")
+        hand_over.skip_retired(survey, result.retired)
+        for _ in range(_ROUNDS):
+            if not (survey := hand_over.survey()).is_blocked:
+                return survey
+            time.sleep(_ROUND_SECONDS)
+        raise Refused("Git now retires the old owners. Let their parent sync that commit, and run this again")
+
+    def run(self, survey: Survey) -> RetirementResult:
+        """Nothing is retired until the whole hand-over is made."""
+        is_active = any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
+        if not self.commit or survey.is_blocked or is_active or not survey.tools.syncers:
+            return RetirementResult()
+        runner = self.runner
+        copy = open_source_copy(runner, self.commit)
+        try:
+            record = copy.read_record()
+            plan = Retirer(copy.files, runner.pipeline, survey.tools, record, self.accepted).plan(
+                survey.owners
+            )
+            result = RetirementResult(plan, record=record, has_checkout=copy.checkout is not None)
+            if plan.files and not (self.commits and copy.checkout):
+                step = "To record it, run this in a checkout of the source: gitops-rollout adopt --take"
+                return replace(result, next_step=f"{_DANGER}. {step}", is_unfinished=bool(plan.retired))
+            if plan.files:
+                copy.commit(plan.files, _MESSAGE)
+            elif copy.checkout and list_uncommitted(copy.checkout.root, [RECORD_FILE]):
+                raise Refused(f"{RECORD_FILE} is not committed. Commit it, with the files that it names")
+        except Refused as error:
+            step = f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take"
+            return RetirementResult(next_step=step, is_unfinished=True)
+        pushed = read_record(runner.reader.parser.repository, self.commit) or RetirementRecord()
+        push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
+        if push and self.pushes:
+            push = "" if copy.push() else f"The commit could not be pushed. {push}"
+        return replace(
+            result,
+            is_committed=bool(plan.files),
+            next_step=f"{push}. Until then, {_DANGER}." if push else "",
+            is_unfinished=bool(plan.holds or (push and self.pushes)),
+        )
+
+
 def retire_owners(
     runner: PipelineRunner, commit: str, survey: Survey, *, commits: bool, pushes: bool
 ) -> RetirementResult:
-    """`commit` is the source's newest. Nothing is retired until the whole hand-over is made."""
-    is_active = any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
-    if not commit or survey.is_blocked or is_active or not survey.tools.syncers:
-        return RetirementResult()
-    copy = open_source_copy(runner, commit)
-    try:
-        record = copy.read_record()
-        plan = Retirer(copy.files, runner.pipeline, survey.tools, record).plan(survey.owners)
-        if plan.files and not (commits and copy.checkout):
-            step = "To record it, run this in a checkout of the source: gitops-rollout adopt --take"
-            return RetirementResult(plan, next_step=f"{_DANGER}. {step}")
-        if plan.files:
-            copy.commit(plan.files, _MESSAGE)
-    except Refused as error:
-        return RetirementResult(next_step=f"{_DANGER}: {error}. Then run: gitops-rollout adopt --take")
-    pushed = read_record(runner.reader.parser.repository, commit) or RetirementRecord()
-    push = copy.describe_push() if plan.files or _is_ahead(record, pushed) else ""
-    if push and pushes:
-        push = "" if copy.push() else f"The commit could not be pushed. {push}"
-    step = f"{push}. Until then, {_DANGER}." if push else ""
-    return RetirementResult(plan, bool(plan.files), step, record)
+    return Retiring(runner, commit, commits=commits, pushes=pushes).run(survey)
+
+
+def with_retirement(survey: Survey, preview: RetirementResult, *, may_push: bool) -> Survey:
+    """Hold the active owners that Git would start again, and clear the way for those that it can stop."""
+    stoppable = {*preview.plan.retired, *preview.retired} if may_push and preview.has_checkout else set()
+    owners = []
+    for owner in survey.owners:
+        obstacles = [
+            each
+            for each in owner.obstacles
+            if each is not Obstacle.WINDOWS_DECLARED or owner.name not in stoppable
+        ]
+        holds = owner.holds
+        # A shared owner that keeps running needs no retirement.
+        is_stopping = owner.state is OwnerState.ACTIVE and Obstacle.SHARED not in obstacles
+        if is_stopping and owner.name in preview.plan.holds:
+            holds += (preview.plan.holds[owner.name],)
+            obstacles.append(Obstacle.HELD)
+        owners.append(with_obstacles(replace(owner, holds=holds), obstacles))
+    return replace(survey, owners=tuple(owners))
+
+
+def _as_if_stopped(survey: Survey) -> Survey:
+    owners = (
+        replace(
+            owner,
+            obstacle=None,
+            state=OwnerState.STOPPED if owner.state is OwnerState.ACTIVE else owner.state,
+        )
+        for owner in survey.owners
+    )
+    return replace(survey, owners=tuple(owners))
 
 
 def _is_ahead(record: RetirementRecord, pushed: RetirementRecord) -> bool:

@@ -9,5 +9,5 @@ these modules do I/O.
 locked. `schemas` chooses each kind's schema, from `crd_files`, the cluster or the bundled ones.
 `other_pipelines` reads the pipelines that `after` connects with this one. `unowned_roots` warns of
 published folders that have lost their pipeline. `outage_watch` goes on without the output branch, and
-`outage_log` keeps its findings.
+`outage_log` keeps its findings. `old_owners` warns of sync objects that apply the source beside the output.
 """

@@ -16,6 +16,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.apply.branch import apply_output_branch
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.apply.unfinished import check_unfinished
@@ -42,6 +43,7 @@ from gitops_rollout.pipeline.connections import (
     resolve_repository_url,
 )
 from gitops_rollout.pipeline.diagnosis import check_forge, with_recorded_failures
+from gitops_rollout.pipeline.old_owners import OldOwnerCheck, OwnerFindings
 from gitops_rollout.pipeline.other_pipelines import OtherClones, RecordReader
 from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS
 from gitops_rollout.pipeline.outage_watch import OutageWatcher
@@ -63,6 +65,7 @@ from gitops_rollout.report.status_formatter import with_open_gates_only
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.source.restriction import restriction_of
+from gitops_rollout.source.retired_owners import RetirementRecord, read_record
 
 _CANNOT_PUSH = (BranchProtected, PushRejected, NotSigned)
 
@@ -85,7 +88,9 @@ class PipelineRunner(OutageWatcher):
             report = self._sync_gate_pull_requests(report, now)
             report = self._publish_status(report, now)
             report = self._comment_on_source_pull_requests(report, now)
-        report = report if commands else self._with_token_expiries(self._with_settings_problems(report), now)
+        if not commands:
+            report = self._with_token_expiries(self._with_settings_problems(report), now)
+            report = self._with_old_owners(report, now) if self.pipeline.observes else report
         return self._failure_record.record_pass(self._with_cluster_failures(report), now)
 
     def reconcile_and_apply(self, now: datetime, commands: Commands) -> Report:
@@ -294,6 +299,27 @@ class PipelineRunner(OutageWatcher):
         expiries = read_token_expiries(self.pipeline, self._connect_output_forge)
         return _with_warnings(replace(report, token_expiries=expiries), warn_of_expiries(expiries, now))
 
+    def _with_old_owners(self, report: Report, now: datetime) -> Report:
+        file = CacheFile(self.pass_cache_file.with_name("owners.json"), OwnerFindings)
+        findings = file.load() or OwnerFindings()
+        is_due = findings.valid_until is None or findings.valid_until <= now
+        if is_due and (fresh := self.check_old_owners(report, now)):
+            findings = fresh
+            file.save(findings)
+        return _with_warnings(report, findings.warnings)
+
+    def check_old_owners(self, report: Report, now: datetime) -> OwnerFindings | None:
+        """Return None if a repository or a cluster cannot be read."""
+        observer = self.cluster_observer
+        source = report.source_commit
+        if observer is None or observer.failures or not (source and self.source.has(source)):
+            return None
+        if not (report.output_commit and self.output.has(report.output_commit)):
+            return None
+        output = read_output(self.output, report.output_commit, self.pipeline.output.root)
+        record = read_record(self.source, source) or RetirementRecord()
+        return OldOwnerCheck(self.pipeline, observer, output, self.kinds, record).run(now)
+
     # Errors of a pass. If the pass carries out commands, its error goes only to the user who gave them.
 
     @contextmanager
@@ -424,6 +450,7 @@ class PipelineRunner(OutageWatcher):
 
     def diagnose(self, report: Report, now: datetime) -> Report:
         """Add the failures that `probe` finds, and those that the last pass stored in this cache."""
+        report = _with_warnings(report, (self.check_old_owners(report, now) or OwnerFindings()).warnings)
         return with_recorded_failures(self.probe(report), self._failure_record.read(now))
 
     # Shared by the steps and the views

@@ -21,12 +21,14 @@ from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
 
+OLD_OWNER_RETURNED = "OLD_OWNER_RETURNED"
 FAILURE_WARNINGS: Mapping[str, Component] = {
     "SOURCE_UNREACHABLE": Component.SOURCE,
     "FORGE_UNAVAILABLE": Component.FORGE,
     "FORGE_REFUSED": Component.FORGE,
     "PULL_REQUEST_MISSING": Component.FORGE,
     "STATUS_NOT_SHOWN": Component.CLUSTER,
+    OLD_OWNER_RETURNED: Component.HAND_OVER,
 }
 """The warning codes that count as failures, with the component that each one is attributed to."""
 

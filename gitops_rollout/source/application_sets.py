@@ -91,7 +91,7 @@ class _Generation:
             raise NotGenerated(f"it has a generator {kind!r}, and only list, git and matrix are read")
         for parameters in methods[kind](mapping(generator[kind])):
             self.budget.spend_on([parameters, generator.get("selector")])
-            if _selects(mapping(generator.get("selector")), dict(_flatten(parameters))):
+            if selects_labels(mapping(generator.get("selector")), dict(_flatten(parameters))):
                 yield parameters
 
     def fill(self, value: Json, parameters: Object) -> Json:
@@ -218,7 +218,7 @@ def _flatten(value: Json, prefix: str = "") -> Iterator[tuple[str, str]]:
         yield prefix[:-1], format_value(value)
 
 
-def _selects(selector: Object, labels: dict[str, str]) -> bool:
+def selects_labels(selector: Object, labels: dict[str, str]) -> bool:
     for requirement in map(mapping, sequence(selector.get("matchExpressions"))):
         value = labels.get(text(requirement.get("key")))
         operator = requirement.get("operator")

@@ -9,7 +9,7 @@ identical objects ours. It ends with a commit in the user's checkout that retire
 
 import shlex
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
 
@@ -18,13 +18,14 @@ from rich.markup import escape
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
-from gitops_rollout.cli.retiring import RetirementResult, retire_owners
+from gitops_rollout.cli.retiring import RetirementResult, Retiring, with_retirement
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.cluster.apply.adoption import (
@@ -66,7 +67,7 @@ _COLUMNS = ("WORKLOAD", "CLUSTER", "REVISION", "STRATEGY", "CONTROLLER", "REPLIC
 
 
 @with_pipeline
-def adopt(  # noqa: PLR0915, PLR0917
+def adopt(  # noqa: PLR0917
     where: SelectedPipeline,
     take: Annotated[
         bool, typer.Option("--take", help="Stop the old owners, and take over the objects without a restart")
@@ -100,10 +101,83 @@ def adopt(  # noqa: PLR0915, PLR0917
       gitops-rollout adopt --take --push
 
     Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change, or
-    the hand-over is held or was refused.
+    the hand-over is held, was refused or is not recorded in Git.
     """
     if (former_owner or push) and not take:
         raise typer.BadParameter("it needs --take", param_hint="--from" if former_owner else "--push")
+    outcome = run_adoption(where, take=take, former_owner=former_owner, accept=accept, push=push)
+    if form is OutputFormat.JSON:
+        console.show_json(outcome.to_json())
+    else:
+        outcome.show()
+    if take and not outcome.is_made:
+        level = "warning" if outcome.takes_fields else "refused"
+        console.show_message(level, "the hand-over was not made; see above")
+    elif take and outcome.retirement.is_unfinished:
+        console.show_message(
+            "refused", "the hand-over is not finished, because Git does not have it; see above"
+        )
+    raise typer.Exit(
+        ExitCode.REFUSED if outcome.is_refused or (take and not outcome.is_done) else ExitCode.FINE
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class AdoptionOutcome:
+    where: SelectedPipeline
+    report: Report
+    survey: Survey
+    retirement: RetirementResult
+    rows: list[dict[str, str]]
+    problems: tuple[Problem, ...]
+    would_change: bool
+    is_held: bool
+    takes_fields: bool
+
+    @property
+    def is_refused(self) -> bool:
+        return self.would_change or self.is_held or bool(self.report.refused)
+
+    @property
+    def is_made(self) -> bool:
+        """Whether the cluster has no active owner left."""
+        is_active = any(owner.state is OwnerState.ACTIVE for owner in self.survey.owners)
+        return not (is_active or self.survey.is_blocked)
+
+    @property
+    def is_done(self) -> bool:
+        return (self.is_made or self.takes_fields) and not self.retirement.is_unfinished
+
+    def to_json(self) -> Object:
+        return {
+            "workloads": [dict(row) for row in self.rows],
+            "owners": [
+                _owner_json(owner, self.survey, self.where, self.retirement) for owner in self.survey.owners
+            ],
+            "errors": problems_json(self.problems),
+            "warnings": problems_json(self.report.warnings),
+            "retirement": self.retirement.to_json(),
+        }
+
+    def show(self) -> None:
+        report = self.report
+        show_rows([_for_terminal(row) for row in self.rows], _COLUMNS)
+        refusals = (
+            problem for workload in report.workloads for problem in (*workload.problems, *workload.blocked)
+        )
+        console.show_problems((*report.problems, *refusals, *self.problems), report.warnings, fold=True)
+        _show_owners(self.survey, self.where, self.retirement)
+        if self.problems and not self.would_change:
+            console.out.print("The output's next sync restores the objects above.")
+        else:
+            console.out.print(_conclude(would_change=self.would_change, is_held=self.is_held))
+        self.retirement.show(self.where.cli_options)
+
+
+def run_adoption(  # noqa: PLR0915
+    where: SelectedPipeline, *, take: bool, former_owner: str = "", accept: str = "", push: bool = False
+) -> AdoptionOutcome:
+    """Compare the output with the cluster and, with `take`, hand over. The arguments are `adopt`'s."""
     accepted = frozenset(name for name in former_owner.split(",") if "/" in name)
     former_pipeline = "" if accepted else former_owner
     # With Flux or Argo CD as the applier, the objects are only released, and not taken by our field manager.
@@ -127,31 +201,40 @@ def adopt(  # noqa: PLR0915, PLR0917
         hand_over = HandOver(
             editor, runner.pipeline.output, _published_objects(output), accepted, reviewer, sync_editor
         )
-        survey = hand_over.survey()
-        variables = LiveVariables(sync_editor or editor, survey, runner.pipeline.output)
+        found = hand_over.survey()
+        variables = LiveVariables(sync_editor or editor, found, runner.pipeline.output)
         manifests = {name: variables.substitute(value) for name, value in _read_published(output).items()}
-        if lacking := find_lacking_fields(survey.owners, manifests, survey.lives, cluster):
+        # After a rollout, the output is meant to differ from the source that a returned owner applies.
+        has_returned = _has_returned(found, report)
+        if not has_returned and (
+            lacking := find_lacking_fields(found.owners, manifests, found.lives, cluster)
+        ):
             hand_over = replace(hand_over, lacking=lacking)
-            survey = hand_over.survey()
-        _check_options(hand_over, survey, take=take)
+            found = hand_over.survey()
+        retiring = Retiring(runner, report.source_commit, accepted.union(accept.split(",")), take, push)
+        _check_options(hand_over, found, retiring)
+        survey = with_retirement(found, retiring.preview(found), may_push=push or not take)
         adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
         takes_fields = takes_fields and not is_held
         output = _prepare_taking(runner, cluster, report) if takes_fields else output
         by_folder = plan_adoption(output, cluster, take=takes_fields, adopter=adopter)
-        would_change = any(
+        would_change = not (take and has_returned) and any(
             adoption.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED)
             for adoption in by_folder.values()
         )
         is_refused = would_change or is_held or bool(report.refused)
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
+            if found.is_blocked and not survey.is_blocked:
+                survey = retiring.stop_by_commit(hand_over, survey)
             survey = hand_over.run(survey)
-        retirement = (
-            RetirementResult()
-            if is_refused and not any(owner.state is OwnerState.STOPPED for owner in survey.owners)
-            else retire_owners(runner, report.source_commit, survey, commits=take, pushes=push)
-        )
+        retirement = RetirementResult()
+        if not is_refused or any(owner.state is OwnerState.STOPPED for owner in survey.owners):
+            retirement = retiring.run(survey)
+        if take:
+            hand_over.skip_retired(survey, retirement.retired)
+        copies = runner.check_old_owners(report, datetime.now(UTC)) if has_returned else None
         rows = [
             _table_row(workload, by_folder.get(workload_folder(workload.key)), runner)
             for workload in report.workloads
@@ -161,35 +244,20 @@ def adopt(  # noqa: PLR0915, PLR0917
         for adoption in by_folder.values()
         for problem in adoption.problems
     )
-    if form is OutputFormat.JSON:
-        owners = [_owner_json(owner, survey, where, retirement) for owner in survey.owners]
-        console.show_json(
-            {
-                "workloads": [dict(row) for row in rows],
-                "owners": [*owners],
-                "errors": problems_json(problems),
-                "warnings": problems_json(report.warnings),
-                "retirement": retirement.to_json(),
-            }
-        )
-    else:
-        show_rows([_for_terminal(row) for row in rows], _COLUMNS)
-        refusals = (
-            problem for workload in report.workloads for problem in (*workload.problems, *workload.blocked)
-        )
-        console.show_problems((*report.problems, *refusals, *problems), report.warnings, fold=True)
-        _show_owners(survey, where, retirement)
-        console.out.print(_conclude(would_change=would_change, is_held=is_held))
-        retirement.show(where.cli_options)
-    is_incomplete = take and (
-        survey.is_blocked or any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
+    report = replace(report, warnings=(*report.warnings, *(copies.warnings if copies else ())))
+    return AdoptionOutcome(
+        where, report, survey, retirement, rows, problems, would_change, is_held, takes_fields
     )
-    if is_incomplete:
-        console.show_message(
-            "warning" if takes_fields else "refused", "the hand-over was not made; see above"
-        )
-    raise typer.Exit(
-        ExitCode.REFUSED if is_refused or (is_incomplete and not takes_fields) else ExitCode.FINE
+
+
+def _has_returned(survey: Survey, preview: Report) -> bool:
+    """Return whether an owner applies the source beside an output that has made a rollout."""
+    states = (workload.previous_state for workload in preview.workloads)
+    has_rolled_out = any(state and (state.stables or state.candidate) for state in states)
+    return (
+        has_rolled_out
+        and survey.is_output_applied
+        and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)
     )
 
 
@@ -254,16 +322,18 @@ def _conclude(*, would_change: bool, is_held: bool) -> str:
     return "No running object would change, and nothing would be removed."
 
 
-def _check_options(hand_over: HandOver, survey: Survey, *, take: bool) -> None:
-    if take and hand_over.reviewer is None and any(owner.syncer for owner in survey.owners):
+def _check_options(hand_over: HandOver, survey: Survey, retiring: Retiring) -> None:
+    if retiring.commits and hand_over.reviewer is None and any(owner.syncer for owner in survey.owners):
         raise Refused("the source cannot be read, so the old owners cannot be checked against it")
     for name in sorted(hand_over.accepted - {owner.id for owner in survey.owners}):
         console.show_warning(f"--from {name} has no effect: it holds no object of the output")
     if (reviewer := hand_over.reviewer) is not None and reviewer.accepted_holds:
         owners = replace(hand_over, reviewer=replace(reviewer, accepted_holds=())).survey().owners
-        for name in sorted(
-            {*reviewer.accepted_holds} - {hold.id for owner in owners for hold in owner.holds}
-        ):
+        known = {hold.id for owner in owners for hold in owner.holds}
+        known.update(
+            hold.id for hold in replace(retiring, accepted=frozenset()).preview(survey).plan.holds.values()
+        )
+        for name in sorted({*reviewer.accepted_holds} - known):
             console.show_warning(f"--accept {name} has no effect: there is no such hold")
 
 
@@ -307,6 +377,7 @@ def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline, retirem
         is_safe_to_remove=survey.is_safe_to_remove(owner),
         kubectl=_kubectl_for(where.pipeline.separate_sync_cluster),
         is_retired=retirement.is_retired(owner.name),
+        is_unfinished=owner.name in (*retirement.plan.retired, *retirement.plan.holds),
     )
     return complete_text(step, where.cli_options)
 

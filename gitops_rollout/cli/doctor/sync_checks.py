@@ -21,11 +21,12 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     SyncTools,
     conditions_of,
 )
-from gitops_rollout.onboarding.retirement.retiring import list_unretired
-from gitops_rollout.output.object_names import name_of
+from gitops_rollout.cluster.sync_tools.unretired import describe_unretired, list_unretired
+from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.passthrough.post_build import may_substitute
+from gitops_rollout.passthrough.sync_review import key_of_workload
 from gitops_rollout.reconcile.stop_advice import describe_paused, list_forgotten
 from gitops_rollout.report.due_rollback import SYNC_PAUSED
 from gitops_rollout.revision.workload_objects import is_published_workload
@@ -46,11 +47,7 @@ def check_sync_tools(
         yield "sync", _check_folders(tools, pipeline.output, fleet.folders)
         yield from _check_destinations(tools, pipeline.output, fleet.folders)
         yield from _check_paused(tools, pipeline, fleet)
-    lives = {}
-    for manifest in fleet.objects:
-        # The service may read workloads, but not every kind that it publishes.
-        live = observer.live(manifest) if is_published_workload(manifest) else None
-        lives[name_of(manifest, "")] = live if isinstance(live, dict) else {}
+    lives = _read_lives(observer, fleet)
     yield from _check_waiting(tools, pipeline.output)
     yield from _check_variables(tools, pipeline.output, fleet.objects)
     reviewer = OwnerReviewer(pipeline, fleet.source) if fleet.source is not None else None
@@ -70,11 +67,21 @@ def check_sync_tools(
         yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
     for owner in list_unretired(owners, pipeline, fleet.retirement) if fleet.retirement else ():
         if owner.parent is not None:
-            message = (
-                f"in a rebuilt cluster, {sanitize_cluster_text(str(owner.parent))} would start it again. In "
-                "a checkout of the source, run: gitops-rollout adopt --take"
-            )
+            message = describe_unretired(owner)
             yield f"old owner: {sanitize_cluster_text(str(owner.name))}", Finding(Answer.UNKNOWN, message)
+
+
+def _read_lives(observer: ClusterObserver, fleet: Fleet) -> dict[ObjectName, Object]:
+    # An owner lists a workload under its first name, also after a rollout has renamed it.
+    keys = map(key_of_workload, fleet.source.specs.values() if fleet.source else ())
+    lives: dict[ObjectName, Object] = {
+        ObjectName(key.group, key.kind, key.namespace, key.name): {} for key in keys
+    }
+    for manifest in fleet.objects:
+        # The service may read workloads, but not every kind that it publishes.
+        live = observer.live(manifest) if is_published_workload(manifest) else None
+        lives[name_of(manifest, "")] = live if isinstance(live, dict) else {}
+    return lives
 
 
 def check_sync_requests(

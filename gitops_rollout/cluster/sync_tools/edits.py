@@ -14,6 +14,7 @@ from gitops_rollout.cluster.sync_tools.owners import (
     applications_in,
     deny_window,
     is_marked_by,
+    is_skipped,
     mark_labels,
     needs_shield,
     windows_of,
@@ -21,6 +22,7 @@ from gitops_rollout.cluster.sync_tools.owners import (
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION, SyncTools, is_automated
 from gitops_rollout.kinds.deployment.restarts import RESTARTED_AT, is_in_manifest
 from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.source.retired_owners import SKIP_RECONCILE
 
 Edit = Callable[[Object], Object]
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
@@ -41,6 +43,15 @@ def deny_syncs(application: str, project: Object) -> Object:
     """Block an Application in its AppProject. A parent would revert a change to the Application itself."""
     window = {**deny_window(application), "description": WINDOW_DESCRIPTION}
     return {} if window in windows_of(project) else {"spec": {"syncWindows": [*windows_of(project), window]}}
+
+
+def skip_reconcile(application: Object) -> Object:
+    """Make Argo CD ignore a retired Application. A commit to its AppProject may remove the sync window."""
+    return {} if is_skipped(application) else {"metadata": {"annotations": {SKIP_RECONCILE: "true"}}}
+
+
+def request_refresh(_: Object) -> Object:
+    return {"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}}
 
 
 def drop_unused_windows(tools: SyncTools, project: Object) -> Object:

@@ -5,7 +5,7 @@ derived from the cluster, so an interrupted hand-over continues when it is run a
 """
 
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -17,9 +17,17 @@ from gitops_rollout.cluster.sync_tools import edits
 from gitops_rollout.cluster.sync_tools.helm_storage import read_release_objects
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.lacking_fields import hold_for_lacking_fields
-from gitops_rollout.cluster.sync_tools.owners import MANAGER, OldOwner, OwnerState, find_old_owners
+from gitops_rollout.cluster.sync_tools.owners import (
+    MANAGER,
+    OldOwner,
+    OwnerState,
+    find_old_owners,
+    find_parent,
+    is_skipped,
+)
 from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
+    APPLICATION_SET,
     HELM_RELEASE,
     PROJECT,
     SyncTools,
@@ -55,6 +63,10 @@ class Survey:
     """For each stopped Application, its live objects outside the output."""
 
     @property
+    def is_output_applied(self) -> bool:
+        return _has_revisions(self.lives)
+
+    @property
     def is_blocked(self) -> bool:
         return any(owner.obstacle for owner in self.owners)
 
@@ -86,7 +98,11 @@ class HandOver:
     def survey(self, destinations: frozenset[str] = frozenset()) -> Survey:
         """Read the objects and their owners, and change nothing."""
         lives = {name: self._read(name, version) for name, version in self.objects.items()}
-        tools = replace(self._read_tools(), destinations=destinations)
+        tools = self._read_tools()
+        # An owner lists a workload under its first name, also after a rollout has renamed it.
+        replaced = self.reviewer.list_source_objects() if self.reviewer and _has_revisions(lives) else ()
+        held: dict[ObjectName, Object] = {name: {} for name in replaced} | lives
+        tools = replace(tools, destinations=destinations or self._recall_destination(tools, held))
         for owner in find_old_owners(tools, self.output, lives):
             if owner.name.kind == HELM_RELEASE and owner.syncer is not None and owner.syncer.objects is None:
                 objects = read_release_objects(self.cluster, owner.syncer.live, lives.keys())
@@ -98,7 +114,7 @@ class HandOver:
         )
         elsewhere = [owner.name for owner in local if owner.state is OwnerState.ACTIVE]
         owners = tuple(
-            find_old_owners(tools, self.output, lives, self.accepted, rendered, elsewhere=elsewhere)
+            find_old_owners(tools, self.output, held, self.accepted, rendered, elsewhere=elsewhere)
         )
         if self.reviewer is not None:
             owners = self.reviewer.add_holds(self.sync_cluster or self.cluster, tools, owners)
@@ -112,6 +128,34 @@ class HandOver:
             and owner.syncer is not None
         }
         return Survey(tools, lives, owners, others)
+
+    def _recall_destination(self, tools: SyncTools, lives: Mapping[ObjectName, Object]) -> frozenset[str]:
+        """Find the workloads' cluster while no mark and no sync object of the output leads to it."""
+        if not (tools.central_for and self.reviewer):
+            return frozenset()
+
+        def list_states(destinations: frozenset[str]) -> set[OwnerState]:
+            owners = find_old_owners(replace(tools, destinations=destinations), self.output, lives)
+            return {owner.state for owner in owners if owner.syncer}
+
+        if list_states(frozenset()):
+            return frozenset()
+        found = frozenset(self.reviewer.find_destinations(tools))
+        # An active owner without a mark here deploys the same folder to another cluster.
+        return found if len(found) == 1 and list_states(found) == {OwnerState.STOPPED} else frozenset()
+
+    def skip_retired(self, survey: Survey, retired: Collection[ObjectName]) -> None:
+        """Make Argo CD ignore the retired Applications. A parent would not: it skips their manifests."""
+        for owner in survey.owners:
+            if owner.name.kind != APPLICATION or owner.name not in retired or owner.syncer is None:
+                continue
+            if owner.parent is None or owner.parent.kind != APPLICATION_SET:
+                self._edit(owner.syncer.live, edits.skip_reconcile, survey.tools)
+            elif owner.parent in survey.tools.objects and not is_skipped(owner.syncer.live):
+                # A member gets the annotation from its set's template, once that is synced.
+                root = find_parent(owner.parent, survey.tools)
+                if root is not None and root.kind == APPLICATION:
+                    self._edit(survey.tools.objects[root], edits.request_refresh, survey.tools)
 
     def run(self, survey: Survey) -> Survey:
         """Hand over, and return the result. It ends at once if an owner has an obstacle."""
@@ -195,6 +239,11 @@ class HandOver:
                 return
             live = self._read(name, version, cluster)
         raise Refused(f"{name} keeps changing, so the hand-over is not complete: run the command again")
+
+
+def _has_revisions(lives: Mapping[ObjectName, Object]) -> bool:
+    """Only the output has ControllerRevisions."""
+    return any(live for name, live in lives.items() if name.kind == "ControllerRevision")
 
 
 def _stop_owners(survey: Survey) -> Iterator[tuple[Object, edits.Edit]]:

@@ -12,12 +12,13 @@ from gitops_rollout.errors import ClusterUnavailable, NotServed
 from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, Transfer
+from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, Transfer, key_of_workload
 from gitops_rollout.ports import Cluster
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
+from gitops_rollout.source.sync_overlays import find_overlays
 
 _EVENT_VERSIONS = {
     "Alert": ("notification.toolkit.fluxcd.io/v1", "notification.toolkit.fluxcd.io/v1beta3"),
@@ -45,6 +46,23 @@ class OwnerReviewer:
             for name, syncer in tools.syncers.items()
         }
         return {name for name, origin in origins.items() if origin and origin.objects}
+
+    def list_source_objects(self) -> set[ObjectName]:
+        keys = (*self.source.passthrough, *map(key_of_workload, self.source.specs.values()))
+        return {ObjectName(key.group, key.kind, key.namespace, key.name) for key in keys}
+
+    def find_destinations(self, tools: SyncTools) -> set[str]:
+        """Return the other clusters to which a central tool deploys the pipeline's source."""
+        source = self.pipeline.source
+        objects = list(tools.objects.values())
+        rendered = self.list_rendered(tools)
+        destinations = set()
+        for name, syncer in tools.syncers.items():
+            folders = list_synced_folders(syncer.live, objects, source.url)
+            is_read = any(is_within(f"{path}/", dict.fromkeys(source.paths)) for path in folders)
+            if is_read or name in rendered or find_overlays(syncer.live, self.source.overlays):
+                destinations.add(syncer.destination)
+        return destinations - {""}
 
     def add_holds(
         self, cluster: Cluster, tools: SyncTools, owners: Sequence[OldOwner]
@@ -115,9 +133,15 @@ class OwnerReviewer:
         for kind in () if is_finished or transfer.is_shared else unreadable:
             remedy = f"the {kind}s that may name it cannot be listed. Check them, and accept this"
             found.append(SyncHold(key_of(transfer.owner), kind, remedy))
-        holds = tuple(hold for hold in found if not hold.can_accept or hold.id not in self.accepted_holds)
+        holds = self._drop_accepted(found)
+        if Obstacle.SHARED in owner.obstacles:
+            forced = self._drop_accepted(review.find_holds(replace(transfer, is_shared=False)))
+            owner = replace(owner, holds_if_forced=tuple(hold for hold in forced if hold not in holds))
         obstacle = Obstacle.HELD if holds and not is_finished else None
         return replace(owner, holds=holds, obstacle=owner.obstacle or obstacle)
+
+    def _drop_accepted(self, holds: Sequence[SyncHold]) -> tuple[SyncHold, ...]:
+        return tuple(hold for hold in holds if not hold.can_accept or hold.id not in self.accepted_holds)
 
 
 def _read_listeners(cluster: Cluster) -> tuple[list[Object], list[str]]:

@@ -1,6 +1,7 @@
 """Describe an old owner, and the next step with it."""
 
 import json
+from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.json_values import at, sequence, text
 from gitops_rollout.api.text.wording import first_few, plural
@@ -18,7 +19,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     HELM_RELEASE,
     KUSTOMIZATION,
 )
-from gitops_rollout.passthrough.sync_review import list_carried
+from gitops_rollout.passthrough.sync_review import SyncHold, list_carried
 
 _TAKE = "gitops-rollout adopt --take"
 _STATES = {
@@ -44,7 +45,8 @@ _OBSTACLES = {
     ),
     Obstacle.SUSPEND_DECLARED: "{parent} would resume it. Commit `suspend: true`, then run: {take}",
     Obstacle.WINDOWS_DECLARED: (
-        "The sync windows of its AppProject come from Git. Add {window} there, then run: {take}"
+        "The sync windows of its AppProject come from Git. If the source declares it, add --push in a "
+        "checkout, which stops it by a commit. Or add {window} there, then run: {take}"
     ),
     Obstacle.NO_PROJECT: "Its AppProject is missing, or you may not list it. Fix that, then run: {take}",
     Obstacle.NAMESAKE: (
@@ -69,18 +71,37 @@ def describe_carried(owner: OldOwner) -> str:
 
 
 def describe_next_step(
-    owner: OldOwner, *, is_safe_to_remove: bool, kubectl: str = "kubectl", is_retired: bool = False
+    owner: OldOwner,
+    *,
+    is_safe_to_remove: bool,
+    kubectl: str = "kubectl",
+    is_retired: bool = False,
+    is_unfinished: bool = False,
 ) -> str:
     """`kubectl` is the command that reaches the owner's cluster."""
+    if owner.holds or owner.obstacle is not None:
+        return "\n".join(_list_refusals(owner))
+    if owner.state in (OwnerState.GONE, OwnerState.MOVED_ON, OwnerState.UNKNOWN):
+        return f"To remove the mark, run: {_TAKE}"
+    if not is_safe_to_remove:
+        return f"Do not remove it yet: that could delete its objects. First run: {_TAKE}"
+    if is_retired:
+        return "It is retired in Git, and can stay there. `gitops-rollout give-back` needs it."
+    if is_unfinished:
+        return "It is stopped only in the cluster, so the hand-over is not finished; see below."
+    return f"It is safe to remove, and its objects stay. {_describe_removal(owner, kubectl)}"
+
+
+def _list_refusals(owner: OldOwner) -> Iterator[str]:
+    """Yield everything that is in the way, so that no later run is refused for a new reason."""
     # Holds come first: the steps that keep a shared owner already end the effect of its fields.
     if owner.holds:
-        ids = ",".join(dict.fromkeys(hold.id for hold in owner.holds))
-        lines = ["Do not remove it. First resolve the following:", *(f"- {hold}" for hold in owner.holds)]
+        yield "Do not remove it. First resolve the following:"
+        yield from (f"- {hold}" for hold in owner.holds)
         if owner.obstacle is not None and all(hold.can_accept for hold in owner.holds):
-            lines.append(f"To go on without that, add to `adopt --take`: --accept {ids}")
-        return "\n".join(lines)
-    if owner.obstacle is not None:
-        return "Do not remove it. " + _OBSTACLES[owner.obstacle].format(
+            yield f"To go on without that, add to `adopt --take`: --accept {_join_ids(owner.holds)}"
+    for number, obstacle in enumerate(each for each in owner.obstacles if each is not Obstacle.HELD):
+        yield ("Also: " if number or owner.holds else "Do not remove it. ") + _OBSTACLES[obstacle].format(
             take=_TAKE,
             take_from=f"{_TAKE} --from {owner.id}",
             unrelated=plural(len(unrelated_objects(owner)), "other object"),
@@ -88,13 +109,13 @@ def describe_next_step(
             parent=owner.parent,
             window=json.dumps(deny_window(owner.name.name)),
         )
-    if owner.state in (OwnerState.GONE, OwnerState.MOVED_ON, OwnerState.UNKNOWN):
-        return f"To remove the mark, run: {_TAKE}"
-    if not is_safe_to_remove:
-        return f"Do not remove it yet: that could delete its objects. First run: {_TAKE}"
-    if is_retired:
-        return "It is retired in Git, and can stay there. `gitops-rollout give-back` needs it."
-    return f"It is safe to remove, and its objects stay. {_describe_removal(owner, kubectl)}"
+    if owner.holds_if_forced:
+        yield f"With --from, also resolve these, or add --accept {_join_ids(owner.holds_if_forced)}"
+        yield from (f"- {hold}" for hold in owner.holds_if_forced)
+
+
+def _join_ids(holds: Iterable[SyncHold]) -> str:
+    return ",".join(dict.fromkeys(hold.id for hold in holds))
 
 
 def _describe_keeping(owner: OldOwner) -> str:

@@ -5,7 +5,7 @@ tracking id. Marks outlive their owner. An owner's *parent* is the syncer that a
 would revert a change to any field that it declares.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -27,6 +27,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
 )
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.passthrough.sync_review import SyncHold
+from gitops_rollout.source.retired_owners import SKIP_RECONCILE
 
 MANAGER = "gitops-rollout-adopt"
 """The field manager of a hand-over. Flux would undo the changes of one whose name starts with `kubectl`."""
@@ -81,11 +82,19 @@ class OldOwner:
     """The settings and references that a hand-over would break. After it, those that are still broken."""
     is_rendered: bool = False
     """Whether the pipeline renders it, so that its file has to stay."""
+    more_obstacles: tuple[Obstacle, ...] = ()
+    """Those that remain once `obstacle` is out of the way."""
+    holds_if_forced: tuple[SyncHold, ...] = ()
+    """The further holds that `--from` would meet."""
 
     @property
     def id(self) -> str:
         """Its name for `--from`."""
         return f"{self.name.kind}/{self.name.name}"
+
+    @property
+    def obstacles(self) -> tuple[Obstacle, ...]:
+        return (self.obstacle, *self.more_obstacles) if self.obstacle else ()
 
 
 def find_old_owners(  # noqa: PLR0913
@@ -138,8 +147,12 @@ def find_old_owners(  # noqa: PLR0913
             owner = _describe_owner(syncer, its_marked, tools, lives)
             owner = _with_rendered(owner, rendered)
         obstacles = _find_obstacles(owner, tools, lives, is_accepted=owner.id in accepted)
-        owners.append(replace(owner, obstacle=next(obstacles, None)))
+        owners.append(with_obstacles(owner, [*obstacles]))
     return owners
+
+
+def with_obstacles(owner: OldOwner, obstacles: Sequence[Obstacle]) -> OldOwner:
+    return replace(owner, obstacle=next(iter(obstacles), None), more_obstacles=tuple(obstacles[1:]))
 
 
 def _tracks_by_label(syncer: Syncer, lives: Mapping[ObjectName, Object]) -> bool:
@@ -211,7 +224,8 @@ def _describe_owner(
             PROJECT, _control_namespace(syncer), text(at(syncer.live, "spec", "project"))
         )
         project = tools.objects.get(project_name)
-        is_stopped = any(_always_denies(window, syncer.name.name) for window in windows_of(project or {}))
+        is_denied = any(_always_denies(window, syncer.name.name) for window in windows_of(project or {}))
+        is_stopped = is_denied or is_skipped(syncer.live)
     else:
         is_stopped = at(syncer.live, "spec", "suspend") is True and not needs_shield(syncer.live, parent)
     if is_stopped:
@@ -250,6 +264,15 @@ def needs_shield(live: Object, parent: ObjectName | None) -> bool:
 def is_shielded(live: Object) -> bool:
     """Return whether a parent Kustomization neither changes nor prunes this object."""
     return at(live, "metadata", "annotations", FLUX_RECONCILE) == "disabled"
+
+
+def is_skipped(application: Object) -> bool:
+    """Return whether Argo CD ignores an Application."""
+    return at(application, "metadata", "annotations", SKIP_RECONCILE) == "true"
+
+
+def is_skipped_by_hand_over(application: Object) -> bool:
+    return MANAGER in managers_of(application, ("metadata", "annotations", SKIP_RECONCILE))
 
 
 def windows_of(project: Object) -> list[Json]:

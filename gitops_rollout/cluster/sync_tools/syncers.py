@@ -62,6 +62,8 @@ class Syncer:
     """The repositories that it reads, where they are known."""
     destination: str = ""
     """The tool's name for the cluster that it applies to; empty for the one that it lives in."""
+    reads_elsewhere: bool = False
+    """Whether it belongs to a central tool, and reads nothing of this pipeline's output."""
 
     @property
     def state(self) -> SyncState:
@@ -74,11 +76,15 @@ class Syncer:
         return [
             path.removeprefix(root).lstrip("/")
             for own_branch, path in self.folders
-            if f"{path}/".startswith(f"{root}/") and _may_be_equal(own_branch, branch)
+            if f"{path}/".startswith(f"{root}/")
+            and _may_be_equal(own_branch, branch)
+            and not self.reads_elsewhere
         ]
 
     def reads_output(self, root: str, branch: str, published: Collection[ObjectName]) -> bool:
         """Recognise a syncer of the output by its path, or by a ControllerRevision, which no source has."""
+        if self.reads_elsewhere:
+            return False
         paths = self.paths_below(root, branch)
         return any(fnmatchcase(path, pattern) for path in paths for pattern in _FOLDER_PATTERNS) or (
             any(_may_be_equal(own_branch, branch) for own_branch, _ in self.folders)
@@ -156,7 +162,7 @@ def _narrow_to_pipeline(
     """Mark the sync objects of a central Flux or Argo CD that deploy to this pipeline's cluster.
 
     Those for other clusters list objects with the same names, so only the destination can decide. The right
-    destination is that of the sync objects which read our output. `folders` is cleared in all others.
+    destination is that of the sync objects which read our output.
     """
     own = {
         name: syncer
@@ -169,9 +175,7 @@ def _narrow_to_pipeline(
         if name.kind != APPLICATION_SET and FLUX_FOLDER not in syncer.paths_below(output.root, output.branch)
     }
     return {
-        name: replace(
-            syncer, is_local=syncer.destination in destinations, folders=syncer.folders if name in own else ()
-        )
+        name: replace(syncer, is_local=syncer.destination in destinations, reads_elsewhere=name not in own)
         for name, syncer in syncers.items()
     }
 

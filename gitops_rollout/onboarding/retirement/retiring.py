@@ -1,7 +1,7 @@
 """Plan the commit that retires the stopped owners in Git, and lets Git create the output's sync objects."""
 
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -9,8 +9,6 @@ from functools import cached_property
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.cluster.observe.fields.managers import managers_of
-from gitops_rollout.cluster.sync_tools.edits import _MANAGERS
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_parent, unrelated_objects
 from gitops_rollout.cluster.sync_tools.syncers import (
     API_VERSIONS,
@@ -21,17 +19,20 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     SyncTools,
     _may_read,
 )
+from gitops_rollout.cluster.sync_tools.unretired import list_unretired
 from gitops_rollout.onboarding.retirement import stopping
 from gitops_rollout.onboarding.retirement.bootstrap import Bootstrap, find_sync_file, name_bootstrap
 from gitops_rollout.onboarding.retirement.declarations import Declarations
 from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.stopping import NotRetired
+from gitops_rollout.onboarding.retirement.waiters import find_blocked_waiter
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.onboarding.synced.builds import Builder, Built, _is_included
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS
+from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS, SyncHold
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
+from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.retired_owners import (
     RECORD_FILE,
     SKIP_RECONCILE,
@@ -49,37 +50,21 @@ class Retirement:
     """The new content of each file; empty for one to delete."""
     retired: list[ObjectName] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-
-
-def list_unretired(
-    owners: Sequence[OldOwner], pipeline: Pipeline, record: RetirementRecord
-) -> list[OldOwner]:
-    """Return the stopped owners that neither the record, a stopped parent nor their manifest keeps away."""
-    stopped = {owner.name: owner for owner in owners if owner.state is OwnerState.STOPPED}
-    recorded = {
-        (entry.kind, entry.namespace, entry.name)
-        for entry in record.owners
-        if entry.pipeline == pipeline.name
-    }
-    return [
-        owner
-        for name, owner in stopped.items()
-        if (name.kind, name.namespace, name.name) not in recorded
-        and (owner.parent not in stopped or owner.parent == name)
-        and not (owner.syncer and _is_stopped_in_git(owner.syncer.live))
-    ]
-
-
-def _is_stopped_in_git(live: Object) -> bool:
-    is_declared = not {*_MANAGERS.values()}.isdisjoint(managers_of(live, ("spec", "suspend")))
-    is_suspended = is_declared and at(live, "spec", "suspend") is True
-    return is_suspended or at(live, "metadata", "annotations", SKIP_RECONCILE) == "true"
+    holds: dict[ObjectName, SyncHold] = field(default_factory=dict)
+    """Why an owner is not retired, unless the user has accepted that."""
 
 
 class Retirer:
     def __init__(
-        self, files: SourceFiles, pipeline: Pipeline, tools: SyncTools, record: RetirementRecord
+        self,
+        files: SourceFiles,
+        pipeline: Pipeline,
+        tools: SyncTools,
+        record: RetirementRecord,
+        accepted: Collection[str] = (),
     ) -> None:
+        """`accepted` has the ids of the holds that `--accept` names, and of the owners of `--from`."""
+        self._accepted = accepted
         self._files = files
         self._pipeline = pipeline
         self._tools = tools
@@ -90,14 +75,16 @@ class Retirer:
         before = self._record
         is_complete = True
         for owner in list_unretired(owners, self._pipeline, before):
+            blocked = find_blocked_waiter(owner, self._tools)
+            if blocked and blocked.id not in self._accepted:
+                is_complete = False
+                self._result.holds[owner.name] = blocked
+                continue
             try:
                 self._retire(owner)
             except NotRetired as error:
                 is_complete = False
-                self._result.warnings.append(
-                    f"a rebuilt cluster would start {owner.name} again, beside the output. It cannot be "
-                    f"retired for you, because {error}. {_describe_by_hand(owner)}"
-                )
+                self._report_unretired(owner, f"retired for you, because {error}. {_describe_by_hand(owner)}")
         stopped = [owner for owner in owners if owner.state is OwnerState.STOPPED]
         # Beside an owner that comes back, the output would be a second copy.
         if is_complete and (self._result.retired or self._pipeline.name not in before.bootstrap):
@@ -105,6 +92,16 @@ class Retirer:
         if self._record != before:
             self._result.files = {**self._edits.files, RECORD_FILE: self._record.render()}
         return self._result
+
+    def _report_unretired(self, owner: OldOwner, cause: str) -> None:
+        name = owner.name
+        key = ObjectKey(name.namespace, name.group, name.kind, name.name)
+        hold = SyncHold(key, "retirement", f"a commit could start it again. It cannot be {cause}")
+        if hold.id not in self._accepted and owner.id not in self._accepted:
+            self._result.holds[name] = hold
+        self._result.warnings.append(
+            f"a rebuilt cluster would start {name} again, beside the output. It cannot be {cause}"
+        )
 
     @cached_property
     def _builder(self) -> Builder:

@@ -13,6 +13,7 @@ _ACTIVITIES = {
     Component.CLUSTER: "access to the cluster",
     Component.METRICS: "querying Prometheus",
     Component.NOTIFICATION: "sending notifications",
+    Component.HAND_OVER: "the hand-over from the old owners",
 }
 _COMMAND_LABELS = {
     "gitops-rollout gate approve": "Approve",

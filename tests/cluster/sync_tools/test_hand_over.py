@@ -113,7 +113,9 @@ def test_a_parent_neither_restarts_the_old_owner_nor_deletes_through_it(environm
         root = environment.syncing("root", "cluster")
     before = run_under(environment, root)
 
-    assert "/root" in take(environment)
+    taken = environment.pipeline("adopt", "--take")
+    is_in_git = root["kind"] != "ApplicationSet"
+    assert (taken.code, "is not finished" in taken.err) == (3 * is_in_git, is_in_git)
     environment.pipeline.commit({"chat.yaml": serving(replicas=1, image="engine:2")})
     environment.tool.resync()
     environment.tool.resync()  # the parent's turn may have come after its child's

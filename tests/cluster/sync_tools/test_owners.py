@@ -231,3 +231,11 @@ def test_only_an_object_that_moves_within_the_output_is_untracked(name, path, st
     )
     HandOver(cluster, OutputSettings(""), {})._untrack_moved({CHAT: "v1"} if is_kept else {})
     assert patches == [{"metadata": {"annotations": {TRACKING_ID: None}}}] * is_untracked
+
+
+def test_the_first_refusal_names_every_obstacle():
+    shared = application()
+    shared["status"]["resources"].append(CHAT_ENTRY | {"name": "shop"})
+    (owner,) = find(TRACKED, shared)
+    step = describe_next_step(owner, is_safe_to_remove=False)
+    assert ("1 other object" in step, "AppProject is missing" in step) == (True, True)

@@ -426,8 +426,10 @@ def _render(template: Any, parameters: Any) -> Any:
     """Fill in a template. It knows `.name`, `index .list N`, `replace`, `trimPrefix`, and `eq` on a name."""
 
     def evaluate(action: re.Match[str]) -> str:
-        if condition := re.fullmatch(r" eq \(print \(\.([\w.]+)\)\) (.*) ", action[1]):
-            return json.dumps(parameters[condition[1]] in condition[2].replace('\\"', "").split(" "))
+        if condition := re.fullmatch(r" eq \(print (.*)\) (.*) ", action[1].replace('\\"', "")):
+            words = condition[1].split(" ")
+            name = "".join(parameters[word[2:-1]] if word.startswith("(.") else word for word in words)
+            return json.dumps(name in condition[2].split(" "))
         first, *filters = (part.replace('\\"', "").split(" ") for part in action[1].strip().split(" | "))
         value = (
             parameters[first[1][1:]][int(first[2])]

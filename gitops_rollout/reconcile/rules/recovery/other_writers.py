@@ -28,7 +28,7 @@ def why_not_ours(pipeline: Pipeline, own: OwnObjects, tools: SyncTools) -> str:
         is_ours = syncer.paths_below(pipeline.output.root, pipeline.output.branch) or any(
             path == "." or pipeline.output.root.startswith(f"{path}/")
             for branch, path in syncer.folders
-            if branch in ("", pipeline.output.branch)
+            if branch in ("", pipeline.output.branch) and not syncer.reads_elsewhere
         )
         if (
             syncer.is_local
