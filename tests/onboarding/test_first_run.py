@@ -64,10 +64,11 @@ DEPENDANTS = {"sync.yaml": flux("chat", "chat") + EDGE, "chat/chat.yaml": CHAT}
 def test_dependant_of_the_old_owner_is_edited_in_the_same_commit(user):
     user.has(DEPENDANTS)
     assert not holds(user.init("--commit"))
-    assert (
-        user.git("show", "HEAD:sync.yaml").strip()
-        == DEPENDANTS["sync.yaml"].replace("    - name: chat\n", "").strip()
-    )
+    edited = user.git("show", "HEAD:sync.yaml").strip()
+    assert edited.endswith(EDGE[EDGE.index("spec:") :].replace("    - name: chat\n", "").strip())
+    assert [*yaml.safe_load_all(edited)][-1]["metadata"]["annotations"] == {
+        "gitops-rollout.io/waited-for": '{"dependsOn": [{"name": "chat"}]}'
+    }
     assert "HAND_OVER_REFUSED" not in user("validate", "chat").err
 
 

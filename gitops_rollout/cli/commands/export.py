@@ -63,7 +63,7 @@ def export(
     if form is OutputFormat.JSON:
         console.show_json(_export_json(result, folder, list(files)))
     else:
-        _show_export(result, folder)
+        _show_export(result, folder, where.cli_options)
 
 
 def _write_new_files(folder: Path, files: Mapping[str, bytes]) -> None:
@@ -102,7 +102,7 @@ def _move_back(destination: Path, entry: Path) -> None:
         destination.rename(entry)
 
 
-def _show_export(result: Export, folder: Path) -> None:
+def _show_export(result: Export, folder: Path, cli_options: str) -> None:
     for warning in result.warnings:
         console.show_warning(warning)
     typer.echo(f"Wrote {len(result.objects)} objects of output commit {result.commit[:7]} to {folder}.")
@@ -115,6 +115,9 @@ def _show_export(result: Export, folder: Path) -> None:
     for rule in _DO_NOT_EDIT:
         typer.echo(f"  {rule}")
     typer.echo("Next: stop the service and its sync, and then apply the folder.")
+    typer.echo(
+        f"With a cluster, this says when they are gone: gitops-rollout give-back --exported{cli_options}"
+    )
 
 
 def _export_json(result: Export, folder: Path, files: list[str]) -> Object:

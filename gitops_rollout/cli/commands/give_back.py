@@ -1,20 +1,22 @@
 """The `give-back` command: return the workloads to the Flux or Argo CD objects that `adopt --take` stopped.
 
 Each run does the next of three steps, which it derives from Git and the cluster: it lets go of the output's
-sync objects, it restores the owners in Git, and it resumes them once the cluster has that commit.
+sync objects, it restores the owners in Git, and it resumes them once the cluster has that commit. It then
+names the generated objects and the accounts that are left.
 """
 
 import shlex
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.json_values import at
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.commands.adopt import (
@@ -24,25 +26,32 @@ from gitops_rollout.cli.commands.adopt import (
     _published_objects,
 )
 from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.installed_accounts import InstalledAccounts
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
 from gitops_rollout.cli.source_commit import open_source_copy, read_pushed, require_record
 from gitops_rollout.cluster.apply.port import Applier
-from gitops_rollout.cluster.sync_tools.giving_back import is_up_to_date, list_releases, resume
+from gitops_rollout.cluster.sync_tools.giving_back import (
+    is_up_to_date,
+    list_parent_errors,
+    list_releases,
+    resume,
+    unskip,
+)
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET
 from gitops_rollout.errors import Refused
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.retirement.bootstrap import name_bootstrap
 from gitops_rollout.onboarding.retirement.restoring import Restorer
-from gitops_rollout.onboarding.retirement.return_cost import Cost, Return, assess_return
+from gitops_rollout.onboarding.retirement.return_cost import Cost, Return, assess_return, count_ready
 from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import read_manifests
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.passthrough.sync_review import key_of_workload
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -59,6 +68,10 @@ def give_back(
         bool, typer.Option("--restart", help="Go on although pods restart, or start a second time")
     ] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what it would cost")] = False,
+    exported: Annotated[
+        bool,
+        typer.Option("--exported", help="After `export`: only stop syncing the output, and resume no owner"),
+    ] = False,
 ) -> None:
     """Return the workloads to the Flux or Argo CD objects that deployed them before.
 
@@ -68,6 +81,7 @@ def give_back(
     Examples:
       gitops-rollout give-back --dry-run
       gitops-rollout give-back --restart
+      gitops-rollout give-back --exported
 
     Exit codes: 0 done up to the printed step, 1 error, 2 bad settings, 3 refused, or --restart is needed.
     """
@@ -91,15 +105,18 @@ def give_back(
         )
         folders = ("/".join(folder) for folder in output.workload_trees)
         generated = {manifest.name for folder in folders for manifest in read_manifests(output, folder)}
-        command = f"gitops-rollout give-back{' --restart' if restart else ''}{where.cli_options}"
-        leaving = _Leaving(runner, cluster, hand_over, report, source, generated, command)
-        if leaving.has_objects_to_return:
+        options = " --restart" * restart + " --exported" * exported + where.cli_options
+        leaving = _Leaving(
+            runner, cluster, hand_over, report, source, generated, f"gitops-rollout give-back{options}"
+        )
+        if not exported and leaving.has_objects_to_return:
             costs = leaving.show_costs()
             if Cost.REFUSED in costs or not (restart or dry_run or costs <= {Cost.NONE}):
                 hint = "see above" if Cost.REFUSED in costs else "to accept that, add --restart"
                 console.show_message("refused", f"nothing was changed; {hint}")
                 raise typer.Exit(ExitCode.REFUSED)
-        for line in ["Nothing was changed."] if dry_run else leaving.take_next_step():
+        steps = leaving.make_way_for_export() if exported else leaving.take_next_step()
+        for line in ["Nothing was changed."] if dry_run else steps:
             console.out.print(line, markup=False, soft_wrap=True)
 
 
@@ -129,13 +146,20 @@ class _Leaving:
     @cached_property
     def _returned(self) -> set[ObjectName]:
         """The objects that the source has under the same name."""
-        source = self.source
-        keys = (*source.passthrough, *map(key_of_workload, source.specs.values()))
-        return set(map(_name_of, keys))
+        return OwnerReviewer(self.runner.pipeline, self.source).list_source_objects()
+
+    @cached_property
+    def _bootstrap(self) -> set[ObjectName]:
+        """The bootstrap's objects that are live, or that a parent has yet to drop from its list."""
+        tools = self._survey.tools
+        listed = (name for syncer in tools.syncers.values() for name in syncer.objects or ())
+        return {
+            name for name in (*tools.objects, *listed) if name.name == name_bootstrap(self.runner.pipeline)
+        }
 
     @cached_property
     def _users(self) -> list[ObjectName]:
-        """The objects that still apply the output."""
+        """The objects that still apply the output, or would create those again."""
         output = self.runner.pipeline.output
         users = [
             name
@@ -143,6 +167,7 @@ class _Leaving:
             if syncer.reads_output(output.root, output.branch, ())
         ]
         users.sort(key=lambda name: name.kind != APPLICATION_SET)
+        users = [*sorted(self._bootstrap & self._survey.tools.objects.keys()), *users]
         # Without its sync objects, a service that other pipelines need changes nothing here.
         may_stay = self._has_other_pipelines and not self.runner.pipeline.apply
         return [_SERVICE, *users] if not may_stay and self.cluster.live("apps/v1", _SERVICE) else users
@@ -153,13 +178,13 @@ class _Leaving:
 
     def _describe_deletion(self) -> Iterator[str]:
         pipeline = self.runner.pipeline
-        if self._has_other_pipelines:
-            yield f"Remove the pipeline {pipeline.name} from the service's settings and installation."
         yield f"Delete {first_few(self._users)}, which deletes no workload:"
         if _SERVICE in self._users:
-            advice = "apply it again afterwards" if self._has_other_pipelines else "or its whole installation"
+            advice = (
+                "install it again at the end" if self._has_other_pipelines else "or its whole installation"
+            )
             yield f"  {_delete(pipeline.cluster, [_SERVICE])}  # {advice}"
-        for namespace in sorted({name.namespace for name in self._users if name != _SERVICE}):
+        for namespace in dict.fromkeys(name.namespace for name in self._users if name != _SERVICE):
             names = [name for name in self._users if name.namespace == namespace and name != _SERVICE]
             yield f"  {_delete(pipeline.separate_sync_cluster or pipeline.cluster, names)}"
 
@@ -181,6 +206,12 @@ class _Leaving:
                 found = assess_return(spec, kind, workload.state, self._survey.lives, self.cluster)
             costs.add(found.cost)
             console.out.print(f"{workload_ref(key)}: {found.message}.", markup=False, soft_wrap=True)
+        for error in list_parent_errors(self._survey) if self._users else ():
+            costs.add(Cost.REFUSED)
+            message = (
+                f"An old owner could not be resumed, because its parent does not sync: {error}. Fix that."
+            )
+            console.out.print(message, markup=False, soft_wrap=True)
         if reverted := self._restorer.list_reverted(self.source):
             console.show_warning(
                 f"the old owners would change {first_few(reverted)}. Copy the edits of the overlays to them"
@@ -189,21 +220,47 @@ class _Leaving:
             console.show_warning("if a chart's version has changed, a checksum in its pods may restart them")
         return costs
 
+    def _stop_syncing(self) -> list[str]:
+        """Return the next step towards that; nothing once the cluster shows that it is done."""
+        copy = open_source_copy(self.runner, self.source.commit)
+        pushed = require_record(read_pushed(self.runner, self.source.commit))
+        lines = []
+        if files := self._restorer.remove_bootstrap():
+            copy.commit(files, "Stop creating the sync objects of gitops-rollout")
+            lines.append("Committed the removal of the object that creates the output's sync objects.")
+        syncers = self._survey.tools.syncers.values()
+        if files or self.runner.pipeline.name in pushed.bootstrap:
+            push = copy.describe_push() or "Let the cluster fetch that commit"
+            lines.append(f"{push}, and wait until that is synced.")
+        elif parents := [each.name for each in syncers if self._bootstrap.intersection(each.objects or ())]:
+            lines.append(
+                f"Let {first_few(parents)} sync the newest commit, or it creates the sync objects again."
+            )
+        if self._users:
+            lines += self._describe_deletion()
+        elif self.runner.pipeline.apply:  # a service in another cluster applies until it loses its account
+            lines += self._list_removals()
+        return [*lines, f"Afterwards, run: {self.command}"] if lines else []
+
+    def make_way_for_export(self) -> Iterator[str]:
+        if self._users and any(
+            workload.state and workload.state.candidate for workload in self.report.workloads
+        ):
+            raise Refused("a rollout is running. Finish or abort it, and export again")
+        if step := self._stop_syncing():
+            yield from step
+            return
+        yield "Nothing syncs the output any more, so the export can be applied."
+        yield from self._describe_removals()
+
     def take_next_step(self) -> Iterator[str]:
+        if step := self._stop_syncing():
+            yield from step
+            return
         pipeline = self.runner.pipeline
         copy = open_source_copy(self.runner, self.source.commit)
         push = copy.describe_push() or "Let the cluster fetch that commit"
         pushed = require_record(read_pushed(self.runner, self.source.commit))
-        if files := self._restorer.remove_bootstrap():
-            copy.commit(files, "Stop creating the sync objects of gitops-rollout")
-            yield "Committed the removal of the object that creates the output's sync objects."
-        if files or pipeline.name in pushed.bootstrap:
-            yield f"{push}, and wait until that is synced."
-        if self._users:
-            yield from self._describe_deletion()
-        if files or self._users or pipeline.name in pushed.bootstrap:
-            yield f"Afterwards, run: {self.command}"
-            return
         files = self._restorer.restore_owners()
         if files and copy.checkout is None:
             raise Refused("this is no checkout of the source; run the command in one")
@@ -226,6 +283,7 @@ class _Leaving:
                 break
             for owner in waiting:
                 if is_up_to_date(owner, survey, self.source.commit, rendered):
+                    self.hand_over._edit(survey.tools.objects[owner.name], unskip, survey.tools)
                     self.hand_over._edit(*resume(owner, survey, datetime.now(UTC).isoformat()), survey.tools)
             time.sleep(_ROUND_SECONDS)
         else:
@@ -235,7 +293,57 @@ class _Leaving:
             )
             return
         yield "The old owners are active. If the cluster lacks one that you applied by hand, apply it."
+        if shortfalls := list(self._describe_shortfalls()):
+            yield from shortfalls
+            yield f"Afterwards, run: {self.command}"
+            return
         yield from self._describe_leftovers()
+        yield from self._describe_removals()
+
+    def _describe_shortfalls(self) -> Iterator[str]:
+        """Name each restored Deployment that has fewer ready replicas than the one that it replaces."""
+        for workload in self.report.workloads:
+            key = workload.key
+            state = workload.previous_state  # the source's policy is gone by now
+            graph = state.graph(state.stable) if state else None
+            if graph is None or graph.name == key.name or key.kind != "Deployment":
+                continue
+            name = ObjectName("apps", key.kind, key.namespace, key.name)
+            restored = self.cluster.live("apps/v1", name)
+            running = self.cluster.live("apps/v1", replace(name, name=graph.name))
+            ready = count_ready(restored)
+            needed = count_ready(running)
+            if ready >= needed:
+                continue
+            yield f"{key.name} has {ready} ready replicas, so keep {graph.name}, which has {needed}."
+            if at(restored, "spec", "replicas") not in range(needed):
+                yield "Wait until it has as many."
+                continue
+            yield "Scale it up. If it has an autoscaler, also commit that count as its minimum for now:"
+            kubectl = _kubectl_for(self.runner.pipeline.cluster)
+            yield f"  {kubectl} scale -n {key.namespace} deployment/{key.name} --replicas={needed}"
+
+    def _list_removals(self) -> list[str]:
+        checkout = open_source_copy(self.runner, self.source.commit).checkout
+        if checkout is None:
+            return []
+        accounts = InstalledAccounts(self.runner, checkout.root, self._restorer.builder.contents)
+        commands = [f"  {command}" for command in accounts.list_removals()]
+        return (
+            ["Remove the service's accounts, and all that was installed with them:", *commands]
+            if commands
+            else []
+        )
+
+    def _describe_removals(self) -> Iterator[str]:
+        if lines := self._list_removals():
+            yield from lines
+            yield f"Afterwards, run: {self.command}"
+        elif self._has_other_pipelines:
+            yield (
+                f"Pipeline {self.runner.pipeline.name} has left. If others stay, remove it from the "
+                "settings, write the installation again, and install that."
+            )
 
     def _describe_leftovers(self) -> Iterator[str]:
         by_namespace: dict[str, list[ObjectName]] = {}

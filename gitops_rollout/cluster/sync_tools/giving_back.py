@@ -16,10 +16,17 @@ from gitops_rollout.cluster.sync_tools.owners import (
     OldOwner,
     OwnerState,
     is_shielded,
+    is_skipped,
+    is_skipped_by_hand_over,
     marks_of,
     windows_of,
 )
-from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION, parse_resource
+from gitops_rollout.cluster.sync_tools.syncers import (
+    APPLICATION,
+    KUSTOMIZATION,
+    conditions_of,
+    parse_resource,
+)
 from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
 from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, remove_prune_protection
 from gitops_rollout.output.object_names import ObjectName, change_number_of
@@ -69,11 +76,11 @@ def is_up_to_date(
 ) -> bool:
     """`rendered` has the manifests of the releases, as the source states them at `commit`."""
     live = survey.tools.objects[owner.name]
-    if at(live, "metadata", "annotations", SKIP_RECONCILE) == "true":
+    if is_skipped(live) and not is_skipped_by_hand_over(live):
         return False
     parent = survey.tools.objects.get(owner.parent, {}) if owner.parent != owner.name and owner.parent else {}
     if parent.get("kind") == KUSTOMIZATION:
-        return text(at(parent, "status", "lastAppliedRevision")).endswith(commit)
+        return _has_applied(parent, commit)
     if parent.get("kind") == APPLICATION:
         sync = mapping(at(parent, "status", "sync"))
         resources = sequence(at(parent, "status", "resources"))
@@ -84,6 +91,32 @@ def is_up_to_date(
     spec = mapping(at(rendered.get(owner.name, live), "spec"))
     is_equal = all(at(live, "spec", name) == spec.get(name) for name in _RENDERED)
     return is_equal and _has_fields(at(live, "spec", "chart"), spec.get("chart"))
+
+
+def _has_applied(kustomization: Object, commit: str) -> bool:
+    """Flux sets `lastAppliedRevision` only after the health checks, which any neighbour can fail."""
+    if text(at(kustomization, "status", "lastAppliedRevision")).endswith(commit):
+        return True
+    if not text(at(kustomization, "status", "lastAttemptedRevision")).endswith(commit):
+        return False
+    conditions = {condition.get("type"): condition for condition in conditions_of(kustomization)}
+    has_failed_checks = text(at(conditions.get("Ready"), "reason")).startswith("HealthCheck")
+    return has_failed_checks or commit in text(at(conditions.get("Healthy"), "message"))
+
+
+def list_parent_errors(survey: Survey) -> list[str]:
+    """Return why a Kustomization would not apply the commit that restores its stopped children."""
+    parents = {owner.parent for owner in survey.owners if owner.state is OwnerState.STOPPED}
+    parents -= {owner.name for owner in survey.owners}
+    return [
+        syncer.error
+        for name, syncer in survey.tools.syncers.items()
+        if name in parents and name.kind == KUSTOMIZATION and syncer.error
+    ]
+
+
+def unskip(live: Object) -> Object:
+    return {"metadata": {"annotations": {SKIP_RECONCILE: None}}} if is_skipped_by_hand_over(live) else {}
 
 
 def _has_fields(live: Json, written: Json) -> bool:

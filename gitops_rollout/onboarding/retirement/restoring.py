@@ -17,6 +17,7 @@ from gitops_rollout.onboarding.retirement import stopping
 from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.retiring import remove_bootstrap_objects
 from gitops_rollout.onboarding.synced.builds import Builder, Built
+from gitops_rollout.onboarding.synced.dependants import WAITED_FOR, restore_references
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import key_of_workload
@@ -69,6 +70,10 @@ class Restorer:
                     edits.remove_entries(owner.patch, path, partial(stopping.is_patch_for, owner.declaration))
             elif not staying:
                 edits.change(owner.file, selects, stopping.restore)
+        # A file that several clusters share may wait for an owner only once none of them has it retired.
+        resumed = {key_of(owner).name for owner in self._owners} - {owner.name for owner in remaining}
+        for file in {built.file for built in self.builder.search(WAITED_FOR, WAITED_FOR)}:
+            edits.change(file, bool, partial(restore_references, owners=resumed))
         for file in {built.file for built in self._applied if _is_policy(built.value)}:
             edits.change(file, _is_policy, lambda _: {})
         self._unlist_deleted(edits)

@@ -43,12 +43,18 @@ def assess_return(
             why = f"it runs as {graph.name}, which the source's Services would not reach"
             return Return(Cost.REFUSED, f"{why}. Leave with: gitops-rollout export")
         replicas = plural(kind.counts(spec.controls)[WHOLE], "replica")
+        running = lives.get(ObjectName("apps", key.kind, key.namespace, graph.name))
         return Return(
             Cost.SECOND_COPY,
-            f"its owner starts it again as {key.name}, with {replicas}, while {graph.name} keeps serving. "
-            "That needs GPUs for both, or else an outage while the model loads",
+            f"its owner starts it again as {key.name}, with {replicas}, while {graph.name} keeps serving "
+            f"with {count_ready(running)}. That needs GPUs for both, or else an outage while the model loads",
         )
     return _assess_in_place(spec, kind, cluster)
+
+
+def count_ready(deployment: Object | None) -> int:
+    ready = at(deployment, "status", "readyReplicas")
+    return ready if isinstance(ready, int) else 0
 
 
 def _assess_in_place(spec: Spec, kind: Kind, cluster: Applier) -> Return:

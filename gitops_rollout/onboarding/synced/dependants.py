@@ -1,12 +1,18 @@
 """Edit the Flux objects that depend on an old owner. They would wait for ever once it is stopped."""
 
-from gitops_rollout.api.json_values import Json, at, mapping, sequence, with_at
+import json
+from collections.abc import Collection
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.documents.text_edits import edit_document
 from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.synced.builds import _SEPARATOR, Builder
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold
+
+WAITED_FOR = "gitops-rollout.io/waited-for"
+"""The annotation that keeps the removed entries for `give-back`, as JSON by field."""
 
 
 def _remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -> str:
@@ -37,9 +43,42 @@ def _remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -
     for index, (_, written) in enumerate(builder.split(file)):
         if written == declared:
             value = mapping(load_single_or_none(parts[index].encode()))
-            kept = [entry for entry in sequence(at(value, "spec", hold.field)) if not names_owner(entry)]
+            entries = sequence(at(value, "spec", hold.field))
+            kept = [entry for entry in entries if not names_owner(entry)]
+            removed = _read_removed(value)
+            removed[hold.field] = [*sequence(removed.get(hold.field)), *filter(names_owner, entries)]
+            value = with_at(value, ("metadata", "annotations", WAITED_FOR), json.dumps(removed))
             spec = without(mapping(value["spec"]), (hold.field,)) | ({hold.field: kept} if kept else {})
             parts[index] = edit_document(parts[index], with_at(value, ("spec",), spec))
             edits[file] = "".join(parts)
             return file
     return ""
+
+
+def restore_references(value: Object, owners: Collection[str]) -> Object:
+    """Put back the removed entries that name one of these owners."""
+    removed = _read_removed(value)
+    remaining: Object = {}
+    for field, entries in removed.items():
+        for entry in sequence(entries):
+            present = sequence(at(value, "spec", field))
+            if at(entry, "name") not in owners:
+                remaining[field] = [*sequence(remaining.get(field)), entry]
+            elif entry not in present:
+                value = with_at(value, ("spec", field), [*present, entry])
+    if remaining == removed:
+        return value
+    if remaining:
+        return with_at(value, ("metadata", "annotations", WAITED_FOR), json.dumps(remaining))
+    metadata = mapping(value["metadata"])
+    annotations = without(mapping(metadata["annotations"]), (WAITED_FOR,))
+    return {
+        **value,
+        "metadata": {**metadata, "annotations": annotations}
+        if annotations
+        else without(metadata, ("annotations",)),
+    }
+
+
+def _read_removed(value: Object) -> Object:
+    return dict(mapping(load_single_or_none(text(at(value, "metadata", "annotations", WAITED_FOR)).encode())))

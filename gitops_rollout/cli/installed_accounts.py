@@ -1,0 +1,71 @@
+"""Find the parts of an installation that are still in a cluster, although no pipeline needs them there."""
+
+import os
+import posixpath
+import shlex
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.cli.commands.adopt import _kubectl_for, _open_editor
+from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
+from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
+from gitops_rollout.onboarding.proposal.layout import dns_label
+from gitops_rollout.pipeline.runner import PipelineRunner
+
+
+@dataclass(frozen=True)
+class InstalledAccounts:
+    runner: PipelineRunner
+    """That of the pipeline which is leaving."""
+    root: Path
+    files: Collection[str]
+    """The manifests of the checkout at `root`."""
+
+    def list_removals(self) -> Iterator[str]:
+        """Yield a command for each account that is live. The service goes with the last pipeline."""
+        pipeline = self.runner.pipeline
+        pipelines = self.runner.settings.pipelines
+        staying = [other for other in pipelines if other.name != pipeline.name and self._is_in_use(other)]
+        needed = {_kubectl_for(cluster) for other in staying for cluster in _list_clusters(other)}
+        leaving = [pipeline] if staying else pipelines
+        clusters = {_kubectl_for(cluster): cluster for each in leaving for cluster in _list_clusters(each)}
+        for kubectl, cluster in clusters.items():
+            folder = self._find_folder(f"clusters/{dns_label(cluster.context or '')}", "account/account.yaml")
+            if not folder and not staying:
+                folder = self._find_folder("", NAMESPACE_FILE)
+            if folder and kubectl not in needed and self._has_account(cluster):
+                yield f"{kubectl} delete --ignore-not-found --wait=false -k {shlex.quote(folder)}"
+
+    def _find_folder(self, name: str, marker: str) -> str:
+        """Return the path of an installation's subfolder that has the file `marker`; empty without one."""
+        for file in self.files:
+            if f"/{file}".endswith(f"/{posixpath.join(name, marker)}"):
+                return os.path.relpath(self.root / file.removesuffix(marker))
+        return ""
+
+    def _has_account(self, cluster: ClusterSettings) -> bool:
+        with _open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
+            return editor.live("v1", "ServiceAccount", NAMESPACE, NAMESPACE) is not None
+
+    def _is_in_use(self, pipeline: Pipeline) -> bool:
+        """Only a pipeline whose sync objects are seen to be gone has left."""
+        cluster = pipeline.separate_sync_cluster or pipeline.cluster
+        if pipeline.apply or cluster is None:
+            return True
+        with _open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
+            tools = read_sync_tools(editor)
+        output = pipeline.output
+        syncers = tools.syncers.values()
+        return bool(tools.unreadable) or any(
+            each.reads_output(output.root, output.branch, ()) for each in syncers
+        )
+
+
+def _list_clusters(pipeline: Pipeline) -> list[ClusterSettings]:
+    return [cluster for cluster in (pipeline.cluster, pipeline.separate_sync_cluster) if cluster]
+
+
+def _name_cache(cluster: ClusterSettings) -> str:
+    return f"cluster-{dns_label(cluster.context or '')}"
