@@ -308,7 +308,10 @@ class _Planner:
             return []
         pipeline = parse_pipeline(self.request.pipeline)
         cluster = self._read_named_cluster()
-        sync_folders = SyncFolders(files.base, files.commit, pipeline.source.url, cluster.objects)
+        central = () if cluster.objects else self._read_central_applications()
+        sync_folders = SyncFolders(
+            files.base, files.commit, pipeline.source.url, (*cluster.objects, *central)
+        )
         survey = Survey(files, pipeline, self.request.paths, sync_folders)
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
@@ -357,6 +360,13 @@ class _Planner:
             return ClusterFacts()
         places = {"cluster": self.request.clusters[""], "syncCluster": self.request.sync_clusters.get("")}
         return self._read_facts(parse_pipeline({**self.request.pipeline, **places}))
+
+    def _read_central_applications(self) -> list[Object]:
+        """Git alone does not show those that a chart or the `clusters` generator makes."""
+        places = {str(place): place for place in self.request.sync_clusters.values()}
+        return [
+            value for place in places.values() for value in self._read_place(place).of_kind("Application")
+        ]
 
     def _explain_hand_over(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for transfer in review.transfers:

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
@@ -36,6 +36,8 @@ class Deployed:
         self._pipelines = request.pipelines
         self._notes = notes
         self.graph = graph = SyncGraph(Builder(survey.files, survey.pipeline), folders)
+        for file in _list_generating(folders):  # their Applications are followed as the cluster has them
+            graph.gaps.pop(file, None)
         self.takeover = takeover = Takeover(graph, survey, request, cluster)
         takeover.add(graph.targets)
         # The sync objects of other clusters are unknown if this one's are not in Git.
@@ -293,3 +295,13 @@ def _list_further_sources(graph: SyncGraph, review: SyncReview) -> Iterator[Targ
         ):
             with suppress(NotBuilt):
                 yield from [target] if target.objects else ()
+
+
+def _list_generating(folders: SyncFolders) -> set[str]:
+    """Return the files of ApplicationSets, if the cluster has Applications of each set in them."""
+    references = (
+        entry for live in folders.live for entry in sequence(at(live, "metadata", "ownerReferences"))
+    )
+    parents = {f"{at(entry, 'kind')}/{at(entry, 'name')}" for entry in references}
+    sets = [(file, title_of(value)) for file, value in folders.declared if value["kind"] == "ApplicationSet"]
+    return {file for file, _ in sets} - {file for file, title in sets if title not in parents}

@@ -315,7 +315,8 @@ class Takeover:
             return
         if not target.file:
             raise charts.NotReleased(
-                "only the cluster has this Application. Commit it, or write a ChartRelease with its values"
+                "no file declares this Application by itself. Commit it under the same name, in place of any "
+                "template that generates it, or write a ChartRelease with its values. Neither restarts a pod"
             )
         written = [
             other for other in self._graph.written if (other.file, other.title) == (target.file, target.title)
