@@ -2,7 +2,8 @@
 
 Start at `registry`, which lists every command and imports it only when it runs; `app` is the root Typer
 application. The commands are in `commands`, their shared output code is in `printing`, and the checks of
-`doctor` are in `doctor`. `init` has that command's options and output, and `help_page` lays out `--help`.
+`doctor` are in `doctor`. `init` and `install` have the parts of those commands, and
+`help_page` lays out `--help`.
 
 `options` and `exit_codes` are shared by all commands. `selection` turns options into a `SelectedPipeline` or
 `SelectedWorkload` (see `selected`), with help from `pipeline_search` and `user_token`; `workload_lookup`

@@ -4,12 +4,15 @@ import os
 import posixpath
 import shlex
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.cli.commands.adopt import _kubectl_for, _open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
+from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, parse_plan
 from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
 from gitops_rollout.onboarding.proposal.layout import dns_label
 from gitops_rollout.pipeline.runner import PipelineRunner
@@ -29,12 +32,14 @@ class InstalledAccounts:
         pipelines = self.runner.settings.pipelines
         staying = [other for other in pipelines if other.name != pipeline.name and self._is_in_use(other)]
         needed = {_kubectl_for(cluster) for other in staying for cluster in _list_clusters(other)}
-        leaving = [pipeline] if staying else pipelines
-        clusters = {_kubectl_for(cluster): cluster for each in leaving for cluster in _list_clusters(each)}
-        for kubectl, cluster in clusters.items():
+        installation = self._find_folder("", NAMESPACE_FILE)
+        clusters = _list_clusters(pipeline)
+        if not staying:
+            clusters += [cluster for other in pipelines for cluster in _list_clusters(other)]
+            clusters += _read_home(installation)
+        for kubectl, cluster in {_kubectl_for(cluster): cluster for cluster in clusters}.items():
             folder = self._find_folder(f"clusters/{dns_label(cluster.context or '')}", "account/account.yaml")
-            if not folder and not staying:
-                folder = self._find_folder("", NAMESPACE_FILE)
+            folder = folder or ("" if staying else installation)
             if folder and kubectl not in needed and self._has_account(cluster):
                 yield f"{kubectl} delete --ignore-not-found --wait=false -k {shlex.quote(folder)}"
 
@@ -65,6 +70,14 @@ class InstalledAccounts:
 
 def _list_clusters(pipeline: Pipeline) -> list[ClusterSettings]:
     return [cluster for cluster in (pipeline.cluster, pipeline.separate_sync_cluster) if cluster]
+
+
+def _read_home(installation: str) -> list[ClusterSettings]:
+    """The service may run in a cluster that no pipeline names."""
+    with suppress(OSError, ValueError):
+        place = parse_plan(Path(installation, PLAN_FILE).read_bytes()).home.place
+        return [cluster_settings(ClusterModel.model_validate(place))]
+    return []
 
 
 def _name_cache(cluster: ClusterSettings) -> str:

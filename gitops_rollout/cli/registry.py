@@ -55,6 +55,7 @@ INSPECT_PANEL, ROLLBACK_PANEL, OTHER_PANEL = "Inspect", "Abort and roll back", "
 
 COMMANDS = (
     CommandEntry("init", "init:init", "Write settings and propose a canary policy.", SETUP_PANEL),
+    CommandEntry("install", "install:install", "Hand over, install the service and check it.", SETUP_PANEL),
     CommandEntry(
         "doctor", "doctor:doctor", "Check a pipeline's setup, or a controller upgrade.", SETUP_PANEL
     ),

@@ -85,7 +85,7 @@ def with_all_pipelines(command: Callable[..., None]) -> Callable[..., None]:
     @functools.wraps(command)
     def run(**arguments: object) -> None:
         options = PipelineOptions(**{name: arguments.pop(name) for name in shared})  # type: ignore[arg-type]
-        command(_select_pipelines(options), **arguments)
+        command(select_pipelines(options), **arguments)
 
     return _declare_keywords(run, (*own, *shared.values()))
 
@@ -170,7 +170,7 @@ def _declare_keywords(run: Callable[..., None], parameters: Iterable[Parameter])
     return _declare(run, [parameter.replace(kind=parameter.KEYWORD_ONLY) for parameter in parameters])
 
 
-def _select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
+def select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
     """Return the pipeline that the options select, or all pipelines of the settings if they select none."""
     settings = _settings_from_options(options) or load_settings(options.config)
     settings = keep_trusted_programs(settings, options.config)

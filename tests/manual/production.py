@@ -44,10 +44,11 @@ BAD = "vllm/vllm-openai:v0.12.0"
 SET_UP = (
     "1. Build the image",
     "2. Write the installation",
-    "3. Protect the output branch",
-    "4. Hand over the running workloads",
-    "5. Install and check",
+    "3. Push",
+    "The steps by hand",
 )
+"""These let a test act between two steps."""
+THREE_COMMANDS = (*SET_UP[:3], "4. Install")
 EXEC = "kubectl --context production -n gitops-rollout exec deploy/gitops-rollout --"
 _PASS = timedelta(minutes=6)
 _NUMBERS = itertools.count(1)

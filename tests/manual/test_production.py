@@ -13,7 +13,8 @@ from itertools import islice
 import pytest
 
 from tests.manual.guide import DOCS, follows, read_commands
-from tests.manual.production import BAD, SET_UP, WORKLOADS, install, open_production
+from tests.manual.pod import running_service_pods
+from tests.manual.production import BAD, SET_UP, THREE_COMMANDS, WORKLOADS, install, open_production
 from tests.servers.gateways import GATEWAY
 from tests.servers.sync_tools import real_controllers
 
@@ -82,12 +83,12 @@ def production(request, guide, populated, tmp_path):
         yield opened
 
 
-def test_the_set_up_has_at_most_eight_commands():
+def test_the_set_up_has_three_commands_after_the_image():
     commands = read_commands((DOCS / "start/production.md").read_text(encoding="utf-8"))
-    assert len([command for command in commands if set(command.headings) & set(SET_UP)]) <= 8
+    assert len([command for command in commands if set(command.headings) & set(THREE_COMMANDS[1:])]) == 3
 
 
-@follows("start/production.md")
+@follows("start/production.md", *SET_UP, "Roll out a change")
 def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, production, tmp_path):
     old_owner = production.sync_folder("models", "models")
     production.until(lambda: len(production.pods()) == 4)
@@ -125,6 +126,38 @@ def test_adopt_promote_roll_back_and_leave_restart_no_other_pod(guide, productio
     production.until(lambda: is_in_sync(production, new_owner))
     assert objects_in_use(production) == running
     assert production.pods() == promoted | bystanders
+
+
+@follows("start/production.md", *THREE_COMMANDS)
+def test_three_commands_install_and_a_second_run_sends_edited_settings(guide, production, tmp_path):
+    production.sync_folder("models", "models")
+    production.until(lambda: len(production.pods()) == 4)
+    adopted = production.pods()
+    production.serve_requests()
+    guide.run(until="git push")
+    assert "Commit and push them first" in guide.shell("gitops-rollout install --yes", 1)
+    guide.step()
+    assert "nothing was changed" in guide.shell("gitops-rollout install", 3)
+    assert "--no-protect" in guide.shell("ADMIN_TOKEN= gitops-rollout install --yes", 1)
+    assert "still applies" in guide.shell("gitops-rollout adopt")
+
+    with running_service_pods(guide, production.server, tmp_path):
+        guide.run()
+        assert (
+            guide.shell("git status --porcelain; git ls-files '*gitops-rollout.yaml' ':!*/shipped/*'")
+            == "gitops-rollout.yaml\n"
+        )
+        guide.shell(
+            "echo 0123456789abcdef > ~/viewer\n"
+            "printf 'listen: 127.0.0.1:8080\\nauth: {tokenFile: ~/viewer}\\n' >> gitops-rollout.yaml"
+        )
+        again = guide.shell("unset ADMIN_TOKEN; gitops-rollout install --yes")
+
+    assert ("Protect" in again, "Hand over" in again) == (False, False)
+    newest = max(tmp_path.glob("pod-?"))
+    assert "tokenFile" in guide.shell("kubectl -n gitops-rollout get configmap gitops-rollout -o yaml")
+    assert (newest / "run/secrets/gitops-rollout/token").read_text() == "0123456789abcdef\n"
+    assert production.pods() == adopted
 
 
 @follows("start/production.md", *SET_UP)

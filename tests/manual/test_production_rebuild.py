@@ -213,7 +213,7 @@ def give_back(team, *options):
     team.until(delete_output_syncers)
     team.guide.shell("git push -q")
     team.tool.resync()
-    team.until(lambda: "are active" in run())
+    team.until(lambda: team.call() and "Remove the service's accounts" in run())
     return run()
 
 
@@ -239,7 +239,7 @@ def test_leaving_after_a_rollout_says_the_cost_and_never_serves_the_first_revisi
     assert "needs GPUs for both" in guide.shell("gitops-rollout give-back", 3)
     assert guide.shell("git rev-parse HEAD") == head
 
-    (deletion,) = re.findall(r"kubectl .*", give_back(team, "--restart"))
+    (deletion,) = re.findall(r"kubectl .* deployment.apps/.*", give_back(team, "--restart"))
 
     team.until(lambda: team.call() == {"2"} and "chat" in list_servers(team))
     images = {

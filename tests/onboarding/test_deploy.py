@@ -1,5 +1,6 @@
 """Test the folder that `init --deploy` writes. tests/manual/test_production.py installs and runs it."""
 
+import base64
 import subprocess
 
 import pytest
@@ -198,7 +199,10 @@ def test_init_commits_the_folder_and_uses_an_app_over_https(user):
     key.write_text("the private key")
     app = ("--forge", "github", "--github-app", "Iv23li", "--key-file", key)
     user("init", "--deploy", "install", "--sync", "Flux", *app, "--commit")
-    (in_pod,) = pod_settings(build(user.checkout / "install"))["pipelines"]
+    assert not [name for kind, name in build(user.checkout / "install") if kind == "ConfigMap"]
+    secret, config_map = yaml.safe_load_all(user("install", "--print-config").out)
+    assert base64.b64decode(secret["data"]["key"]) == b"the private key"
+    (in_pod,) = pod_settings({"": config_map})["pipelines"]
     assert in_pod["output"] == user.pipelines[0]["output"]
     assert (in_pod["output"]["url"], in_pod["output"]["flux"]) == ("https://localhost/acme/specs.git", True)
     assert in_pod["credentials"]["output"] == {"githubApp": {"id": "Iv23li", "keyFile": f"{SECRETS}/key"}}

@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -11,7 +12,9 @@ import yaml
 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.cli.install.folder import open_folder
 from gitops_rollout.git.local_trees import DiskTree
+from gitops_rollout.onboarding.deploy.pod_settings import build_pod_settings
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.home import HomeChoice
@@ -52,9 +55,10 @@ def read(name):
 
 def homes():
     """Return the settings of the pod that name its own cluster."""
+    folder = open_folder(Path("install"), Path("gitops-rollout.yaml"))
     return [
         f"{pipeline['name']}.{name}"
-        for pipeline in read("service/gitops-rollout.yaml")[0]["pipelines"]
+        for pipeline in build_pod_settings(folder.settings, folder.plan.home.place).document["pipelines"]
         for name in ("cluster", "syncCluster")
         if pipeline.get(name, {}).get("inCluster")
     ]
@@ -98,6 +102,31 @@ def test_installation_stays_in_its_cluster(user, clusters):
     user("init", "--service-context", "tools")
     assert homes() == []
     assert names("", "ClusterRoleBinding") == set()
+
+
+@slow
+def test_an_earlier_copy_of_the_settings_stays_until_its_deletion_is_committed(user, clusters):
+    copy = Path("install/service/gitops-rollout.yaml")
+    user.has(fleet("staging"))
+    user("init", "--apply", "--context", "staging")
+    user.has({str(copy): "pipelines: []"})
+    for has_copy in (True, False):
+        shutil.rmtree("install")
+        if not has_copy:
+            user.push()
+        user("init", "--deploy", "install")
+        is_shared = "--print-config" in Path("install/create-secrets.sh").read_text()
+        assert (copy.exists(), is_shared) == (has_copy, not has_copy)
+
+
+@slow
+def test_install_refuses_a_folder_for_other_pipelines_or_without_an_image(user, clusters):
+    user.has(fleet(*NAMES) | {"ssh-key": "", "known_hosts": ""})
+    user("init", "--deploy", "install", "--apply", *CONTEXTS)
+    assert "names no image of yours" in run("install", "--yes").err
+    settings = Path("gitops-rollout.yaml")
+    settings.write_text(settings.read_text().replace("context: prod-us", "context: elsewhere"))
+    assert "written for other pipelines or clusters" in run("install", "--yes").err
 
 
 @slow

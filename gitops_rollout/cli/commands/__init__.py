@@ -1,6 +1,6 @@
 """The commands of `gitops-rollout`, in modules named after them.
 
-- Setting up and leaving: `init`, `adopt`, `import_history`, `doctor`, `export` and `give_back`.
+- Setting up and leaving: `init`, `install`, `adopt`, `import_history`, `doctor`, `export` and `give_back`.
 - Without a cluster: `probe`, `diff_and_validate`, `simulate`, `schemas` and `explain`.
 - Running passes: `run` and `once_and_plan`.
 - Watching a rollout: `status`, `wait` and `history_and_render`.

@@ -8,6 +8,7 @@ identical objects ours. It ends with a commit in the user's checkout that retire
 """
 
 import shlex
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -106,6 +107,8 @@ def adopt(  # noqa: PLR0917
     if (former_owner or push) and not take:
         raise typer.BadParameter("it needs --take", param_hint="--from" if former_owner else "--push")
     outcome = run_adoption(where, take=take, former_owner=former_owner, accept=accept, push=push)
+    for warning in outcome.unused_options:
+        console.show_warning(warning)
     if form is OutputFormat.JSON:
         console.show_json(outcome.to_json())
     else:
@@ -133,6 +136,8 @@ class AdoptionOutcome:
     would_change: bool
     is_held: bool
     takes_fields: bool
+    unused_options: tuple[str, ...]
+    """A warning for each name in `--from` and `--accept` that matches nothing."""
 
     @property
     def is_refused(self) -> bool:
@@ -212,7 +217,9 @@ def run_adoption(  # noqa: PLR0915
             hand_over = replace(hand_over, lacking=lacking)
             found = hand_over.survey()
         retiring = Retiring(runner, report.source_commit, accepted.union(accept.split(",")), take, push)
-        _check_options(hand_over, found, retiring)
+        if take and reviewer is None and any(owner.syncer for owner in found.owners):
+            raise Refused("the source cannot be read, so the old owners cannot be checked against it")
+        unused = tuple(_list_unused_options(hand_over, found, retiring))
         survey = with_retirement(found, retiring.preview(found), may_push=push or not take)
         adopter = _build_adopter(runner.pipeline, former_pipeline, variables)
         is_held = any(owner.holds and owner.obstacle for owner in survey.owners)
@@ -246,7 +253,7 @@ def run_adoption(  # noqa: PLR0915
     )
     report = replace(report, warnings=(*report.warnings, *(copies.warnings if copies else ())))
     return AdoptionOutcome(
-        where, report, survey, retirement, rows, problems, would_change, is_held, takes_fields
+        where, report, survey, retirement, rows, problems, would_change, is_held, takes_fields, unused
     )
 
 
@@ -322,11 +329,9 @@ def _conclude(*, would_change: bool, is_held: bool) -> str:
     return "No running object would change, and nothing would be removed."
 
 
-def _check_options(hand_over: HandOver, survey: Survey, retiring: Retiring) -> None:
-    if retiring.commits and hand_over.reviewer is None and any(owner.syncer for owner in survey.owners):
-        raise Refused("the source cannot be read, so the old owners cannot be checked against it")
+def _list_unused_options(hand_over: HandOver, survey: Survey, retiring: Retiring) -> Iterator[str]:
     for name in sorted(hand_over.accepted - {owner.id for owner in survey.owners}):
-        console.show_warning(f"--from {name} has no effect: it holds no object of the output")
+        yield f"--from {name} has no effect: it holds no object of the output"
     if (reviewer := hand_over.reviewer) is not None and reviewer.accepted_holds:
         owners = replace(hand_over, reviewer=replace(reviewer, accepted_holds=())).survey().owners
         known = {hold.id for owner in owners for hold in owner.holds}
@@ -334,7 +339,7 @@ def _check_options(hand_over: HandOver, survey: Survey, retiring: Retiring) -> N
             hold.id for hold in replace(retiring, accepted=frozenset()).preview(survey).plan.holds.values()
         )
         for name in sorted({*reviewer.accepted_holds} - known):
-            console.show_warning(f"--accept {name} has no effect: there is no such hold")
+            yield f"--accept {name} has no effect: there is no such hold"
 
 
 def _open_editor(

@@ -116,7 +116,7 @@ def init(
     cluster is read only if you name one. It never pushes. If you name OUTPUT, it
     prints the policies, and writes them only with --commit, --deploy or a policy option.
 
-    --deploy also writes a folder for `kubectl apply -k`. Run init again to add what is missing, or with more
+    --deploy also writes the folder for `install`. Run init again to add what is missing, or with more
     options to revise the files that it wrote. It keeps those that were edited.
 
     Examples:
@@ -401,7 +401,9 @@ def _deploy_existing(
     earlier = load_run(checkout, config)
     run = replace(earlier, options=earlier.combine(given))
     home = HomeChoice(run.options.get("service_context", ""))
-    proposal, deployment = add_deployment(replace(target, home=home), Proposal(settings), checkout, files)
+    proposal, deployment = add_deployment(
+        replace(target, home=home), Proposal(settings), checkout, files, config
+    )
     if run.is_unedited(config):
         run = replace(run, settings=proposal.settings)
     elif proposal.settings != settings:

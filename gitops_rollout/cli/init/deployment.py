@@ -1,32 +1,36 @@
 """Handle `init --deploy`: check its options, add the installation to a proposal, and list its commands."""
 
+import os
 import re
 import shlex
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
 from gitops_rollout.api.settings.locations import repository_id, same_repository
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cli.options import expand_home
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.git.local_trees import ask_checkout
 from gitops_rollout.onboarding.deploy.installation import (
     LISTED_KINDS,
     SECRETS_SCRIPT,
     Installation,
     build_installation,
 )
+from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, parse_plan
 from gitops_rollout.onboarding.deploy.remote_access import KUBECONFIG_SCRIPT
 from gitops_rollout.onboarding.deploy.service import NAMESPACE, SETTINGS_FILE
 from gitops_rollout.onboarding.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import ReadCluster
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.onboarding.proposal.home import HomeChoice, describe_home
+from gitops_rollout.onboarding.proposal.home import HomeChoice, describe_home, list_installed
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.proposal.result import Proposal
 from gitops_rollout.onboarding.repository import Checkout
@@ -58,6 +62,12 @@ class Target:
         """Return the settings that an earlier run has written for the service's pod, if any."""
         file = self.folder / SETTINGS_FILE
         return mapping(read_settings_document(file)) if file.is_file() else {}
+
+    def list_installed(self, settings: Object) -> tuple[str, ...]:
+        """Return the names for the cluster in which an earlier run has put the service."""
+        with suppress(OSError, ValueError):
+            return (text(parse_plan((self.folder / PLAN_FILE).read_bytes()).home.place.get("context")),)
+        return list_installed(self.read_pod_settings(), settings)
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,9 +140,16 @@ def over_https(url: str) -> str:
 
 
 def add_deployment(
-    target: Target, proposal: Proposal, checkout: Checkout | None, source: SourceFiles | None = None
+    target: Target,
+    proposal: Proposal,
+    checkout: Checkout | None,
+    source: SourceFiles | None = None,
+    config: Path | None = None,
 ) -> tuple[Proposal, Deployment]:
-    """Return the installation, and the proposal with its notes and the settings that it needs."""
+    """Return the installation, and the proposal with its notes and the settings that it needs.
+
+    `config` is the settings file, which the service of a new installation shares.
+    """
     pipelines = read_settings(proposal.settings).pipelines
     for pipeline in pipelines:
         _check_folder(target.folder, pipeline, checkout)
@@ -157,6 +174,9 @@ def add_deployment(
         source=source,
         home=home,
         read_place=target.read_place,
+        settings_file=os.path.relpath(config, target.folder)
+        if config and not _has_own_settings(target, checkout)
+        else "",
     )
     notes = installation.notes
     extended = replace(
@@ -167,6 +187,16 @@ def add_deployment(
         to_do=tuple(dict.fromkeys((*proposal.to_do, *notes.to_do))),
     )
     return extended, Deployment(target.folder, installation)
+
+
+def _has_own_settings(target: Target, checkout: Checkout | None) -> bool:
+    """An earlier installation keeps its copy, which may have edits, until its deletion is committed."""
+    file = target.folder / SETTINGS_FILE
+    if checkout is None or file.is_file():
+        return file.is_file()
+    return any(
+        ask_checkout(checkout.root, "cat-file", "-t", f"HEAD:{path}") for path in checkout.paths_of([file])
+    )
 
 
 def _check_folder(folder: Path, pipeline: Pipeline, checkout: Checkout | None) -> None:

@@ -46,10 +46,7 @@ class NextSteps:
             folder = self.config.parent / PROPOSAL_FOLDER
             yield f"# Review the files in {_printable(str(folder))}, and commit them to the source."
         if self.deployment is not None:
-            # The forge's plan may refuse this, which must show before any sync is suspended.
-            yield from self.deployment.protection_commands()
-            yield from self._hand_over_lines()
-            yield from self.deployment.cluster_commands()
+            yield self._install_command(self.deployment)
             return
         for pipeline in self._pipelines:
             selection = self._selection(pipeline)
@@ -77,18 +74,13 @@ class NextSteps:
         option = "" if self.config == DEFAULT_SETTINGS_FILE else f" --config {shlex.quote(str(self.config))}"
         return option + (f" -p {text(at(pipeline, 'name'))}" if len(self._pipelines) > 1 else "")
 
-    def _hand_over_lines(self) -> Iterator[str]:
-        for pipeline in self._pipelines:
-            if at(pipeline, "cluster"):
-                accept = self.proposal._accept_option(text(at(pipeline, "name")) or DEFAULT_PIPELINE)
-                options = self._selection(pipeline) + accept
-                yield f"gitops-rollout adopt --take{options}  # for running workloads"
-        if (
-            self.checkout
-            and not self.checkout.is_source
-            and any(at(found, "cluster") for found in self._pipelines)
-        ):
-            yield f"{_git_command(self.checkout)} push origin HEAD  # if that has retired an old owner"
+    def _install_command(self, deployment: Deployment) -> str:
+        words = ["gitops-rollout", "install"]
+        words += [] if deployment.folder == Path("install") else [str(deployment.folder)]
+        words += [] if self.config == DEFAULT_SETTINGS_FILE else ["--config", str(self.config)]
+        names = [text(at(pipeline, "name")) or DEFAULT_PIPELINE for pipeline in self._pipelines]
+        remark = "  # needs ADMIN_TOKEN" if deployment.installation.protection_scripts else ""
+        return shlex.join(words) + self.proposal._accept_option(*names) + remark
 
     def _git_lines(self, checkout: Checkout) -> Iterator[str]:
         git = _git_command(checkout)

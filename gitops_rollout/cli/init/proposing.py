@@ -15,7 +15,6 @@ from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.git.user_checkout import list_uncommitted
 from gitops_rollout.onboarding.live_cluster import read_cluster
 from gitops_rollout.onboarding.planner import propose
-from gitops_rollout.onboarding.proposal.home import list_installed
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.repository import Checkout, OpenedSource
 from gitops_rollout.onboarding.source_warnings import with_warnings
@@ -39,7 +38,7 @@ class Proposer:
             cause = opened.error or f"it has no branch {opened.branch}"
             raise BadSettings(f"SOURCE cannot be read: {cause}. To write settings anyway, also name OUTPUT")
         if self.target is not None:
-            installed = list_installed(self.target.read_pod_settings(), request.settings)
+            installed = self.target.list_installed(request.settings)
             request = replace(request, home=replace(request.home, installed=installed))
         proposal, files = self._propose(request, opened)
         proposal = with_warnings(proposal, files) if files else proposal
@@ -77,7 +76,9 @@ class Proposer:
     ) -> tuple[Proposal, Deployment | None]:
         if self.target is None:
             return proposal, None
-        return add_deployment(replace(self.target, home=request.home), proposal, self.checkout, files)
+        return add_deployment(
+            replace(self.target, home=request.home), proposal, self.checkout, files, self.config
+        )
 
     def _propose(self, request: Request, opened: OpenedSource) -> tuple[Proposal, SourceFiles | None]:
         source: Object = {**mapping(request.pipeline["source"]), "branch": opened.branch}

@@ -19,6 +19,7 @@ from gitops_rollout.onboarding.deploy import service, shipped
 from gitops_rollout.onboarding.deploy.applied_kinds import list_resources, list_role_rules
 from gitops_rollout.onboarding.deploy.destination import choose_destination
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
+from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, InstallPlan, SitePlan, digest_layout
 from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, build_pod_settings, list_urls
 from gitops_rollout.onboarding.deploy.remote_access import (
     KUBECONFIG_SCRIPT,
@@ -94,6 +95,8 @@ class _Site:
     """Those whose sync tool runs in it."""
     setups: dict[str, SyncSetup] = field(default_factory=dict)
     """The sync objects that belong in it, by file name."""
+    namespaces: set[str] = field(default_factory=set)
+    """Those in which its account gets a role for the workloads."""
 
 
 def home_cluster(settings: Object) -> Object:
@@ -111,15 +114,25 @@ def build_installation(  # noqa: PLR0913
     source: SourceFiles | None = None,
     home: Object | None = None,
     read_place: Callable[[Object], ClusterFacts] = lambda _: ClusterFacts(),
+    settings_file: str = "",
 ) -> Installation:
-    """Return the installation for `home`, whose objects are `cluster`. Raises BadSettings."""
+    """Return the installation for `home`, whose objects are `cluster`. Raises BadSettings.
+
+    `settings_file` is the path of the settings from the folder. Without it, the folder has its own copy.
+    """
     notes, pipelines = Notes(), read_settings(settings).pipelines
     home = home_cluster(settings) if home is None else home
     sites = _list_sites(settings, home, cluster, read_place)
     own, *others = sites
-    pod = build_pod_settings(_with_reachable_prometheus(settings, own), home)
+    reachable = _with_reachable_prometheus(settings, own)
+    pod = build_pod_settings(reachable, home)
+    pod.is_derived = bool(settings_file) and reachable == settings
+    if settings_file and not pod.is_derived:
+        notes.assumed.append(
+            f"The service needs another address of Prometheus, so it has its own {service.SETTINGS_FILE}."
+        )
     notes.to_do += pod.to_do
-    notes.to_do += _check_addresses(pod.document)
+    notes.to_do += _check_addresses(pod.document, "the settings" if pod.is_derived else service.SETTINGS_FILE)
     notes.to_do += [
         f"The service already runs in context {site.place['context']}. Delete its Deployment there first."
         for site in others
@@ -136,9 +149,18 @@ def build_installation(  # noqa: PLR0913
     files |= scripts
     kubectl = kubectl_for(home)
     elsewhere = [(kubectl_for(site.place), setup) for site in others for setup in site.setups.values()]
-    files[SECRETS_SCRIPT] = render_secrets_script(pod.files, list(own.setups.values()), kubectl, elsewhere)
+    files[SECRETS_SCRIPT] = render_secrets_script(
+        pod.files, list(own.setups.values()), kubectl, elsewhere, settings_file if pod.is_derived else ""
+    )
     if others:
         files[KUBECONFIG_SCRIPT] = render_kubeconfig_script([site.place for site in others], kubectl)
+    own_plan, *remote_plans = (
+        SitePlan({**site.place}, site.folder, tuple(site.setups), tuple(sorted(site.namespaces)))
+        for site in sites
+    )
+    files[PLAN_FILE] = InstallPlan(
+        digest_layout(settings), own_plan, tuple(remote_plans), tuple(scripts)
+    ).render()
     remotes = tuple(Remote(kubectl_for(site.place), site.folder, tuple(site.setups)) for site in others)
     return Installation(dict(sorted(files.items())), kubectl, tuple(scripts), notes, remotes)
 
@@ -184,8 +206,8 @@ def _render_site(  # noqa: PLR0913
     applied = _find_applied_resources(sources, notes)
     delegated = _find_delegated_rules(sources, notes)
     reads_sync = any(pipeline.sync_cluster for pipeline in site.synced)
-    namespaces = list_graph_namespaces(source, pipelines) if source else set()
-    rights = {"frontends.yaml": build_frontend_rights(namespaces)}
+    site.namespaces = list_graph_namespaces(source, pipelines) if source else set()
+    rights = {"frontends.yaml": build_frontend_rights(site.namespaces)}
     if folder:
         resources = ["account"]
         files = service.render_account(
@@ -199,7 +221,7 @@ def _render_site(  # noqa: PLR0913
         )
         probed_namespaces = {namespace for namespace, _ in probed}
         rights["probe.yaml"] = build_probe_rights(probed_namespaces)
-        namespaces |= probed_namespaces
+        site.namespaces |= probed_namespaces
     else:
         resources = ["service"]
         files = service.render_service(
@@ -212,10 +234,10 @@ def _render_site(  # noqa: PLR0913
             delegated=delegated,
             reads_sync=reads_sync,
         )
-    if absent := namespaces - {namespace_of(value) for value in site.facts.objects}:
+    if absent := site.namespaces - {namespace_of(value) for value in site.facts.objects}:
         notes.to_do.append(
-            f"Before you apply {folder or 'the installation'}, create the namespace "
-            f"{first_few(sorted(absent))} in its cluster."
+            f"`install` will create the namespace {first_few(sorted(absent))}. If you apply "
+            f"{folder or 'the folder'} by hand, do that first."
         )
     if any(pipeline.cluster and pipeline.cluster.status for pipeline in pipelines):
         notes.to_do.append("`cluster.status` needs the CRDs of manifests/crds.")
@@ -345,10 +367,10 @@ def _with_reachable_prometheus(settings: Object, own: _Site) -> Object:
     return settings
 
 
-def _check_addresses(pod_settings: Object) -> Iterator[str]:
+def _check_addresses(pod_settings: Object, file: str) -> Iterator[str]:
     """Yield a task for each address that has another meaning in the service's pod."""
     for url in filter(_is_local, list_urls(pod_settings)):
-        yield f"A pod cannot reach {url}. Correct it in {service.SETTINGS_FILE}."
+        yield f"A pod cannot reach {url}. Correct it in {file}."
     for pipeline in read_settings(pod_settings).pipelines:
         metrics = pipeline.metrics if pipeline.cluster and pipeline.cluster.context else None
         if metrics and is_service_address(metrics.url) and not metrics.match_labels:

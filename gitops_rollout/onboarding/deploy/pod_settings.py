@@ -23,6 +23,8 @@ class PodSettings:
     to_do: list[str] = field(default_factory=list)
     has_other_clusters: bool = False
     """Whether the Secret also needs the key `kubeconfig`, which no file of that machine holds."""
+    is_derived: bool = False
+    """Whether they are derived from the user's file at each installation, and have no file of their own."""
 
     def mount(self, setting: str, path: str) -> str:
         """Add a file to the Secret, under a key named after its setting. Return its path in the pod."""

@@ -20,6 +20,15 @@ render() {{ kube create "$@" --dry-run=client --output=yaml; }}
 # Unlike a client-side apply, this copies no value into an annotation, and keeps other keys.
 save() {{ kube apply --server-side --force-conflicts --field-manager=gitops-rollout-setup --filename=-; }}
 """
+_FROM_SETTINGS = """# The service gets your settings, and the files that they name.
+[ -n "${{SETTINGS_FILE:-}}" ] || SETTINGS_FILE="$(dirname "$0")"/{file}
+"${{GITOPS_ROLLOUT:-gitops-rollout}}" install "$(dirname "$0")" --config "$SETTINGS_FILE" --print-config |
+  save"""
+
+
+def name_variable(key: str) -> str:
+    """Return the variable that names another file for a key of the service's Secret."""
+    return f"{key.upper().replace('-', '_')}_FILE"
 
 
 def kubectl_for(place: Object) -> str:
@@ -33,25 +42,28 @@ def render_secrets_script(
     setups: Sequence[SyncSetup],
     kubectl: str,
     elsewhere: Sequence[tuple[str, SyncSetup]] = (),
+    settings_file: str = "",
 ) -> str:
     """Return the script. `files` has the path of each key of the service's Secret.
 
-    `elsewhere` are the setups in other clusters, each with its kubectl command.
+    `elsewhere` are the setups in other clusters, each with its kubectl command. `settings_file` is a
+    path from the script's folder. With it, each run derives the service's settings and Secret from that
+    file.
     """
-    variables = {f"{key.upper().replace('-', '_')}_FILE": path for key, path in files.items()}
-    from_files = "".join(
-        f' \\\n  --from-file={key}="${variable}"' for key, variable in zip(files, variables, strict=True)
-    )
+    variables = {} if settings_file else {name_variable(key): path for key, path in files.items()}
+    from_files = "".join(f' \\\n  --from-file={key}="${name_variable(key)}"' for key in files)
     commands = [
         f'kube apply --filename="$(dirname "$0")/{NAMESPACE_FILE}"',
-        f"render secret generic gitops-rollout-git --namespace={NAMESPACE}{from_files} | save",
+        _FROM_SETTINGS.format(file=shlex.quote(settings_file))
+        if settings_file
+        else f"render secret generic gitops-rollout-git --namespace={NAMESPACE}{from_files} | save",
     ]
     for setup in setups:
         if not setup.model:
-            commands += _read_access(setup, variables)
+            commands += _read_access(setup, files, variables)
     for command, setup in elsewhere:
         if not setup.model:
-            commands += [f'\nkube() {{ {command} "$@"; }}', *_read_access(setup, variables)]
+            commands += [f'\nkube() {{ {command} "$@"; }}', *_read_access(setup, files, variables)]
     assignments = "".join(
         f'[ -n "${{{variable}:-}}" ] || {variable}={_quote_path(path)}\n'
         for variable, path in variables.items()
@@ -60,16 +72,15 @@ def render_secrets_script(
     check = (
         f'for file in {names}; do\n  [ -r "$file" ] || {{ echo "cannot read $file" >&2; exit 1; }}\ndone\n'
     )
-    return (
-        _HEADER + assignments + check + _FUNCTIONS.format(kubectl=kubectl) + "\n" + "\n".join(commands) + "\n"
-    )
+    preamble = _HEADER + assignments + (check if variables else "") + _FUNCTIONS.format(kubectl=kubectl)
+    return "\n".join([preamble, *commands, ""])
 
 
 def _quote_path(path: str) -> str:
     return '"$HOME"' + shlex.quote(path[1:]) if path.startswith("~/") else shlex.quote(path)
 
 
-def _read_access(setup: SyncSetup, variables: dict[str, str]) -> Iterator[str]:
+def _read_access(setup: SyncSetup, files: Mapping[str, str], variables: dict[str, str]) -> Iterator[str]:
     """Yield the commands that let the sync tool read the output, and add their files to `variables`."""
     output, is_flux = setup.output, setup.tool is SyncTool.FLUX
     yield f"\n# {setup.tool.display_name} only needs to read {output.url}: prefer a read-only login."
@@ -83,10 +94,10 @@ def _read_access(setup: SyncSetup, variables: dict[str, str]) -> Iterator[str]:
         create = f"tr -d '\\r\\n' <\"$READ_TOKEN_FILE\" |\n  {create} \\\n    --from-literal=username=git"
         create += " --from-file=password=/dev/stdin"
     else:
-        variables.setdefault("READ_KEY_FILE", variables.get("SSH_KEY_FILE", "ssh-key"))
+        variables.setdefault("READ_KEY_FILE", files.get("ssh-key", "ssh-key"))
         create += f' --from-file={"identity" if is_flux else "sshPrivateKey"}="$READ_KEY_FILE"'
         if is_flux:
-            variables.setdefault("KNOWN_HOSTS_FILE", "known_hosts")
+            variables.setdefault("KNOWN_HOSTS_FILE", files.get("known-hosts", "known_hosts"))
             create += ' --from-file=known_hosts="$KNOWN_HOSTS_FILE"'
     if output.ca_file:
         variables.setdefault("READ_CA_FILE", output.ca_file)

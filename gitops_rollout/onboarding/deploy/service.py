@@ -64,17 +64,26 @@ def render_service(  # noqa: PLR0913
     ]
     opened += [{"op": "add", "path": "/spec/egress/-", "value": rule} for rule in _probe_rules(probed)]
     patches = [_patch("NetworkPolicy", opened)] if opened else []
+    generator: Object = {"name": NAMESPACE, "behavior": "replace", "files": ["gitops-rollout.yaml"]}
+    if pod.is_derived:  # create-secrets.sh makes the ConfigMap
+        deletion: Object = {
+            "$patch": "delete",
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": NAMESPACE},
+        }
+        patches.append({"target": {"kind": "ConfigMap"}, "patch": emit(deletion, sort=False)})
     overlay = shipped.kustomization(
         namespace=NAMESPACE,
         resources=[f"../{_SHIPPED}/deploy/base"],
         components=[f"../{_SHIPPED}/{folder}" for folder in components],
         images=[{"name": PLACEHOLDER_IMAGE, **{key: value for key, value in new_image.items() if value}}],
-        configMapGenerator=[{"name": NAMESPACE, "behavior": "replace", "files": ["gitops-rollout.yaml"]}],
+        configMapGenerator=[] if pod.is_derived else [generator],
         patches=[*patches, *role_patches],
     )
     return {
         f"service/{shipped.KUSTOMIZATION}": emit(overlay, sort=False),
-        SETTINGS_FILE: _SETTINGS_HEADER + emit(pod.document, sort=False),
+        **({} if pod.is_derived else {SETTINGS_FILE: _SETTINGS_HEADER + emit(pod.document, sort=False)}),
         **_copy(["deploy/base", *components]),
     }
 

@@ -163,10 +163,10 @@ class Proposal:
             "objects other than workloads are applied, and deleted when they leave Git, without a gate."
         )
 
-    def _accept_option(self, pipeline: str) -> str:
+    def _accept_option(self, *pipelines: str) -> str:
         """Return the option with which `adopt --take` passes these holds; empty if there are none."""
-        holds = (*self._manual_syncs.get(pipeline, ()), *self._resolved.get(pipeline, ()))
-        ids = dict.fromkeys(hold.id for hold in holds)
+        found = (self._manual_syncs, self._resolved)
+        ids = dict.fromkeys(hold.id for name in pipelines for holds in found for hold in holds.get(name, ()))
         return f" --accept {shlex.quote(','.join(ids))}" if ids else ""
 
     def to_json(self) -> Object:

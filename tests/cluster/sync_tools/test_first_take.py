@@ -34,7 +34,7 @@ def commit_server(environment, **spec):
 
 
 def init_and_push(environment):
-    """Return the arguments of the `adopt --take` that `init` prints."""
+    """Return the arguments of `adopt --take`, with the options that `init` prints for `install`."""
     team = environment.pipeline.team
     environment.pipeline.settings()
     gitrepo.git(Path.cwd(), "clone", "--quiet", str(team.source), ".")
@@ -43,7 +43,8 @@ def init_and_push(environment):
     assert result.code == 0, result.out + result.err
     assert "Before `adopt --take`" not in result.out
     gitrepo.git(Path.cwd(), "push", "--quiet", "origin", "HEAD")
-    return shlex.split(re.findall(r"^  gitops-rollout (adopt --take.*)", result.out, re.MULTILINE)[0], True)
+    (options,) = re.findall(r"^  gitops-rollout install(.*)", result.out, re.MULTILINE)
+    return ["adopt", "--take", *shlex.split(options, True)]
 
 
 def sync_output(environment):
@@ -103,4 +104,6 @@ def test_context_goes_to_the_environment_that_its_cluster_syncs(environment):
     environment.apply(environment.syncing("old", "apps/production"))
     environment.until(lambda: environment.objects.get(server))
 
-    assert init_and_push(environment) == ["adopt", "--take", "-p", "production"]
+    assert init_and_push(environment) == ["adopt", "--take"]
+    pipelines = yaml.safe_load(Path("gitops-rollout.yaml").read_text())["pipelines"]
+    assert [pipeline["name"] for pipeline in pipelines if "cluster" in pipeline] == ["production"]

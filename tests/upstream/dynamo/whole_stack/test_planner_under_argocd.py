@@ -38,7 +38,7 @@ SHORTER = {
         "warmup: 2m": "warmup: 5s",
         "probe, maxRatio: 2": "probe, maxRatio: 3",  # the slow revision must reach the metric checks
     },
-    "install/service/gitops-rollout.yaml": {"interval: 30s": "interval: 10s"},
+    "gitops-rollout.yaml": {"interval: 30s": "interval: 10s"},
 }
 
 

@@ -1,0 +1,148 @@
+"""The `install` command: check and show the steps of an installation, ask once, and run them."""
+
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from textwrap import indent
+from typing import Annotated
+
+import typer
+
+from gitops_rollout.api.json_values import at, sequence
+from gitops_rollout.cli.commands.adopt import run_adoption
+from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.install.folder import InstallFolder, open_folder, run_kubectl
+from gitops_rollout.cli.install.hand_over import PlannedHandOver, refuse
+from gitops_rollout.cli.install.service_config import build_service_config
+from gitops_rollout.cli.install.steps import CheckFailed, Installer, Step
+from gitops_rollout.cli.options import Config, expand_home
+from gitops_rollout.cli.printing import console
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.cli.selection import PipelineOptions, select_pipelines, timeout_seconds
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.errors import BadSettings, Refused, RolloutError
+from gitops_rollout.onboarding.deploy import shipped
+from gitops_rollout.onboarding.deploy.plan import PLAN_FILE
+from gitops_rollout.onboarding.deploy.service import PLACEHOLDER_IMAGE
+from gitops_rollout.onboarding.repository import locate_checkout
+from gitops_rollout.pipeline.connections import resolve_repository_url
+from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.pipeline.settings_file import default_settings_file
+
+DEFAULT_FOLDER = Path("install")
+
+
+def install(
+    folder: Annotated[
+        Path, typer.Argument(metavar="[FOLDER]", help="The folder of init --deploy", callback=expand_home)
+    ] = DEFAULT_FOLDER,
+    config: Config = None,
+    *,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask before the first change")] = False,
+    protect: Annotated[bool, typer.Option(help="Protect the output branch, with ADMIN_TOKEN")] = True,
+    accept: Annotated[
+        str, typer.Option("--accept", metavar="ID", help="Go on despite these holds (KIND/NAME:FIELD,...)")
+    ] = "",
+    former_owner: Annotated[
+        str, typer.Option("--from", metavar="ID", help="Also take from these refused owners (KIND/NAME,...)")
+    ] = "",
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="The limit for each wait")] = "5m",
+    print_config: Annotated[bool, typer.Option("--print-config", hidden=True)] = False,
+) -> None:
+    """Hand over, install the service and check it.
+
+    Run it in a checkout of the source, after `init --deploy` and `git push`. It shows its steps and asks
+    once. It restarts no model. Run it again after a failure, or to send edited settings to the service.
+
+    Examples:
+      gitops-rollout install
+      gitops-rollout install --yes --timeout 10m
+
+    Exit codes: 0 installed, 1 a step failed, 2 bad settings, 3 refused, declined or a check failed.
+    """
+    seconds = timeout_seconds(timeout)
+    pipelines = select_pipelines(PipelineOptions(config=config))
+    opened = open_folder(folder, config or default_settings_file())
+    service_config = build_service_config(opened)
+    if print_config:  # for create-secrets.sh
+        if sys.stdout.isatty():
+            raise BadSettings("--print-config prints credentials, so it needs a pipe")
+        typer.echo(shipped.emit_all(service_config))
+        return
+    with console.spinner("Checking the installation"):
+        _check_image(opened)
+        _check_pushed(opened, pipelines[0])
+        for site in (opened.plan.home, *opened.plan.remotes):
+            run_kubectl(site, "get", "--raw=/version")
+    hand_overs = [
+        PlannedHandOver(
+            run_adoption(where, take=False, former_owner=former_owner, accept=accept), former_owner, accept
+        )
+        for where in pipelines
+        if where.pipeline.cluster
+    ]
+    installer = Installer(opened, pipelines, hand_overs, seconds, protect)
+    _check_hand_overs(installer)
+    steps = list(installer.list_steps())
+    _confirm(steps, yes=yes)
+    for number, step in enumerate(steps, 1):
+        _run_step(step, f"[{number}/{len(steps)}]")
+    console.out.print("Installed. `gitops-rollout status` shows the workloads.")
+
+
+def _check_image(folder: InstallFolder) -> None:
+    file = folder.path / "service" / shipped.KUSTOMIZATION
+    images = at(load_single_or_none(file.read_bytes()), "images") if file.is_file() else None
+    if any(at(image, "newName") == PLACEHOLDER_IMAGE for image in sequence(images)):
+        raise BadSettings(f"{file} names no image of yours. Run `gitops-rollout init --image IMAGE --commit`")
+
+
+def _check_pushed(folder: InstallFolder, where: SelectedPipeline) -> None:
+    """Without the commit of `init`, the workloads would be handed over without their policies."""
+    source = where.pipeline.source
+    checkout = locate_checkout(resolve_repository_url(source.url), Path.cwd())
+    for path in checkout.paths_of([folder.path / PLAN_FILE]) if checkout else ():
+        with open_pipeline(where.settings, where.pipeline) as runner:
+            refs = runner.source.refs(f"refs/heads/{source.branch}")
+            runner.source.fetch(refs)
+            pushed = runner.source.read(refs[f"refs/heads/{source.branch}"], path) if refs else None
+        if pushed is None or pushed.split() != (folder.path / PLAN_FILE).read_bytes().split():
+            raise Refused(f"the branch {source.branch} lacks the files of `init`. Commit and push them first")
+
+
+def _check_hand_overs(installer: Installer) -> None:
+    """Show the holds of all pipelines, before any of them is changed."""
+    unused = [set(hand_over.preview.unused_options) for hand_over in installer.hand_overs]
+    for option in sorted(set.intersection(*unused)) if unused else ():
+        console.show_warning(option)
+    refused = [hand_over for hand_over in installer.due_hand_overs if hand_over.is_refused]
+    for hand_over in refused:
+        console.out.print(f"Pipeline {hand_over.where.pipeline.name}", style="bold", markup=False)
+        hand_over.preview.show()
+    if refused:
+        refuse("nothing was changed; see above")
+
+
+def _confirm(steps: Sequence[Step], *, yes: bool) -> None:
+    console.out.print("These steps restart no model:", style="bold")
+    for number, step in enumerate(steps, 1):
+        console.out.print(f"  {number}. {step.title}", markup=False)
+    if not (yes or (sys.stdin.isatty() and typer.confirm("Go ahead?"))):
+        console.show_message("refused", "nothing was changed. Without a terminal, agree with --yes")
+        raise typer.Exit(ExitCode.REFUSED)
+
+
+def _run_step(step: Step, position: str) -> None:
+    console.out.print(f"{position} {step.title}", markup=False)
+    again = "correct that, and run `gitops-rollout install` again. It continues from here"
+    try:
+        output = step.run()
+    except CheckFailed as failure:
+        console.out.print(indent(str(failure), "  "), markup=False)
+        console.show_message("to do:", again)
+        raise typer.Exit(ExitCode.REFUSED) from None
+    except RolloutError as error:
+        error.add_note(again)
+        raise
+    if output:
+        console.out.print(indent(output, "  "), markup=False)

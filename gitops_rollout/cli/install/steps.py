@@ -1,0 +1,197 @@
+"""The steps of an installation, in their order.
+
+Each can be repeated, and the first two are left out once the forge and the cluster show them as done. So a
+run continues where an earlier one has stopped, without a record of its own.
+"""
+
+import hashlib
+import json
+import os
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import cached_property, partial
+
+from gitops_rollout.api.policy.policy import GateMode
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.cli.exit_codes import ExitCode
+from gitops_rollout.cli.fallback_cache import open_for_reading
+from gitops_rollout.cli.install.folder import InstallFolder, describe_site, run_kubectl, try_kubectl
+from gitops_rollout.cli.install.hand_over import PlannedHandOver
+from gitops_rollout.cli.selected import SelectedPipeline
+from gitops_rollout.errors import Refused, RolloutError
+from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
+from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.onboarding.deploy.installation import SECRETS_SCRIPT
+from gitops_rollout.onboarding.deploy.plan import SitePlan
+from gitops_rollout.onboarding.deploy.remote_access import KUBECONFIG_SCRIPT
+from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for
+from gitops_rollout.onboarding.deploy.service import NAMESPACE
+from gitops_rollout.pipeline.connections import connect_forge
+from gitops_rollout.rollout.state.facts import Answer
+
+_SERVICE = (f"--namespace={NAMESPACE}", "deployment/gitops-rollout")
+_POLL_SECONDS = 5
+_SCRAPE_SECONDS = 180
+"""Prometheus may take this long to follow a new PodMonitor."""
+
+
+class CheckFailed(Exception):
+    """`doctor` has found a fault. The argument is its output."""
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    title: str
+    run: Callable[[], str]
+    """Returns the lines to show. Raises RolloutError."""
+
+
+@dataclass(frozen=True)
+class Installer:
+    folder: InstallFolder
+    pipelines: Sequence[SelectedPipeline]
+    hand_overs: Sequence[PlannedHandOver]
+    """One for each pipeline that has a cluster."""
+    timeout: int
+    protects: bool
+
+    def list_steps(self) -> Iterator[Step]:
+        plan = self.folder.plan
+        home = describe_site(plan.home)
+        if self.protects and (branches := self._list_unprotected()):
+            yield Step(f"Protect the branch {first_few(branches)}", self._protect)
+        for hand_over in self.due_hand_overs:
+            yield Step(hand_over.describe(), hand_over.run)
+        for site in plan.remotes:
+            yield Step(f"Create the service's account in {describe_site(site)}", partial(self._apply, site))
+        yield Step(f"Save the service's settings and credentials in {home}", self._save_secrets)
+        for site in (site for site in plan.remotes if site.sync_files):
+            yield Step(f"Create the sync objects in {describe_site(site)}", partial(self._apply_syncs, site))
+        yield Step(f"Apply {self.folder.path} in {home}", self._apply_service)
+        yield Step("Wait for the service", self._await_service)
+        if self.hand_overs:
+            yield Step("Wait until the output is applied", self._await_output)
+        yield Step("Run doctor in the service's pod", self._run_doctor)
+
+    @cached_property
+    def due_hand_overs(self) -> list[PlannedHandOver]:
+        return [each for each in self.hand_overs if not (self._is_installed and each.has_been_made)]
+
+    @cached_property
+    def _is_installed(self) -> bool:
+        return bool(
+            run_kubectl(self.folder.plan.home, "get", *_SERVICE, "--ignore-not-found", "--output=name")
+        )
+
+    def _list_unprotected(self) -> list[str]:
+        branches = []
+        for selected in self.pipelines:
+            forge = selected.pipeline.forge
+            branch = selected.pipeline.output.branch
+            if forge is None or not self.folder.plan.protection_scripts:
+                continue
+            with (
+                suppress(RolloutError),
+                closing(connect_forge(forge, branch, selected.settings.timeout)) as client,
+            ):
+                rules = client.branch_rules()
+                # An earlier rule, such as one for all branches, may not let the service push.
+                if rules.protected and (self._is_installed or GATE_STATUS_NAME in rules.required_statuses):
+                    continue
+            branches.append(branch)
+        return list(dict.fromkeys(branches))
+
+    def _protect(self) -> str:
+        states = (state for hand_over in self.hand_overs for state in hand_over.states)
+        modes = {step.gate for state in states for step in state.accepted.parsed_policy.steps}
+        approvals = os.environ.get("APPROVALS") or ("0" if modes == {GateMode.AUTOMATIC} else "1")
+        scripts = self.folder.plan.protection_scripts
+        try:
+            return "\n".join(self.folder.run_script(name, {"APPROVALS": approvals}) for name in scripts)
+        except Refused as error:
+            error.add_note("if your forge cannot protect the branch, add --no-protect")
+            raise
+
+    def _apply(self, site: SitePlan) -> str:
+        for namespace in site.namespaces:
+            if not run_kubectl(site, "get", "namespace", namespace, "--ignore-not-found", "--output=name"):
+                run_kubectl(site, "create", "namespace", namespace)
+        run_kubectl(site, "apply", "-k", str(self.folder.path / site.folder))
+        return ""
+
+    def _save_secrets(self) -> str:
+        if self.folder.plan.remotes:
+            self.folder.run_script(KUBECONFIG_SCRIPT)
+        self.folder.run_script(SECRETS_SCRIPT)
+        return ""
+
+    def _apply_syncs(self, site: SitePlan) -> str:
+        for name in site.sync_files:
+            run_kubectl(site, "apply", "-f", str(self.folder.path / name))
+        return ""
+
+    def _apply_service(self) -> str:
+        """Replace the pod if its settings or Secret have changed: their mounts lag by a minute."""
+        home = self.folder.plan.home
+        self._apply(home)
+        mounted = ("secret/gitops-rollout-git", "configmap/gitops-rollout", "--ignore-not-found")
+        versions = run_kubectl(home, "get", _SERVICE[0], *mounted, "--output=jsonpath={..resourceVersion}")
+        annotations = {"gitops-rollout.io/settings": hashlib.sha256(versions.encode()).hexdigest()[:12]}
+        patch = {"spec": {"template": {"metadata": {"annotations": annotations}}}}
+        run_kubectl(home, "patch", *_SERVICE, "--patch", json.dumps(patch))
+        return ""
+
+    def _await_service(self) -> str:
+        home = self.folder.plan.home
+        try:
+            run_kubectl(home, "rollout", "status", *_SERVICE, f"--timeout={self.timeout}s")
+        except Refused as error:
+            kubectl = f"{kubectl_for({**home.place})} -n {NAMESPACE}"
+            error.add_note(f"see why with `{kubectl} describe pods` and `{kubectl} logs {_SERVICE[1]}`")
+            raise
+        return ""
+
+    def _await_output(self) -> str:
+        deadline = time.monotonic() + self.timeout
+        while waiting := [line for hand_over in self.hand_overs for line in _list_unsynced(hand_over)]:
+            if time.monotonic() > deadline:
+                raise Refused("\n".join(["the output is not applied yet:", *waiting]))
+            self._request_syncs()
+            time.sleep(_POLL_SECONDS)
+        return ""
+
+    def _request_syncs(self) -> None:
+        """A sync object that is older than the output branch would wait minutes before it tries again."""
+        plan = self.folder.plan
+        for site in (plan.home, *plan.remotes):
+            for file in (self.folder.path / name for name in site.sync_files):
+                is_argocd = "kind: ApplicationSet" in file.read_text(encoding="utf-8")
+                request = (
+                    "argocd.argoproj.io/application-set-refresh=true"
+                    if is_argocd
+                    else f"reconcile.fluxcd.io/requestedAt={datetime.now(UTC).isoformat()}"
+                )
+                try_kubectl(site, "annotate", "--overwrite", "-f", str(file), request)
+
+    def _run_doctor(self) -> str:
+        deadline = time.monotonic() + min(self.timeout, _SCRAPE_SECONDS)
+        command = ("exec", *_SERVICE, "--", "gitops-rollout", "doctor")
+        while (result := try_kubectl(self.folder.plan.home, *command)).returncode:
+            if result.returncode != ExitCode.REFUSED or time.monotonic() > deadline:
+                raise CheckFailed(result.stdout.strip())
+            time.sleep(_POLL_SECONDS)
+        return result.stdout.strip()
+
+
+def _list_unsynced(hand_over: PlannedHandOver) -> Iterator[str]:
+    with open_for_reading(hand_over.where) as runner:
+        report = runner.with_sync_status(hand_over.preview.report)
+    for workload in (workload for workload in report.workloads if workload.state):
+        status = workload.sync_status
+        # A new model may load for an hour, so its controller is not waited for.
+        if status is None or not (status.answer is Answer.YES or status.reason == "NotTakenUp"):
+            cause = status.message if status else "the service has not published it; see its log"
+            yield f"{report.pipeline}: {workload_ref(workload.key)}: {cause}"
