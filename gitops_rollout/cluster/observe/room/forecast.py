@@ -100,6 +100,7 @@ def forecast_room(  # noqa: PLR0913
             pending_since,
             started,
             keeps_room,
+            [pod for pod in stable_pods if _is_terminating(pod) or (is_active(pod) and not node_of(pod))],
         ).forecast()
     except _NotListed as error:
         return RoomForecast(unchecked=str(error))
@@ -119,6 +120,8 @@ class _Round:
     pending_since: str
     started: Thresholds | None
     keeps_room: bool
+    unsettled: Sequence[Object]
+    """Stable's pods that are pending or terminating."""
 
     def forecast(self) -> RoomForecast:
         if unknown := self._explain_unknown_nodes():
@@ -259,7 +262,11 @@ class _Round:
 
     @cached_property
     def _own_room(self) -> Ledger:
-        return self._ledger.without([*self._stopped, *self._evictable], self._queues)
+        """The room of an evicted pod looks free, but its replacement is about to take it."""
+        ledger = self._ledger
+        for pod in self.unsettled:
+            ledger = ledger.place([self._matcher.demand(pod, self._queue)]) or ledger
+        return ledger.without([*self._stopped, *self._evictable], self._queues)
 
     def _explain_unknown_nodes(self) -> str:
         """Return why free GPUs cannot be counted, as on virtual nodes or with a DRA driver; else ""."""
@@ -299,7 +306,7 @@ class _Round:
             leaving = [
                 pod
                 for pod in self._required("v1", "Pod")
-                if namespace_of(pod) == namespace and at(pod, "metadata", "deletionTimestamp")
+                if namespace_of(pod) == namespace and _is_terminating(pod)
             ]
             waiting = [pod for pod in self._pods if not node_of(pod) and self._is_own(pod)]
             if limit := limit_exceeded_by(quota, [*self._stopped, *leaving, *waiting], self._started):
@@ -443,6 +450,10 @@ class _Round:
         """Return how much more of a resource the successors need than stable frees."""
         wanted = sum(demand.amounts[resource] for demand in self._demands)
         return max(0, wanted - sum(requests_of(pod)[resource] for pod in self._stopped))
+
+
+def _is_terminating(pod: Object) -> bool:
+    return bool(at(pod, "metadata", "deletionTimestamp"))
 
 
 def _priority_of(pod: Object) -> int:
