@@ -124,3 +124,21 @@ def test_old_owner_gets_its_workload_back_and_deploys_the_next_commit(environmen
     assert handed_over.items() <= environment.uids().items()
     push_image("engine:2")
     environment.until(lambda: read_image(environment) == "engine:2")
+
+
+def test_export_is_applied_only_once_nothing_would_sync_the_output(environment, handed_over):
+    def step():
+        result = environment.pipeline("give-back", "--exported")
+        assert result.code == 0, result.out + result.err
+        git("push")
+        environment.tool.resync()
+        return result.out
+
+    assert "Committed the removal" in step()
+    environment.until(lambda: not environment.objects.get(environment.sync_object("rollouts-bootstrap")))
+    assert "export can be applied" not in step()
+    environment.delete_output_syncers()
+    assert "export can be applied" in step()
+
+    assert ".retired-owners" in git("ls-files").split()
+    assert handed_over.items() <= environment.uids().items()
