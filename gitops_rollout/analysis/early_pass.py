@@ -7,8 +7,8 @@ requests as it can expect in a useful time.
 
 from dataclasses import replace
 
-from gitops_rollout.analysis.low_traffic import _USUAL_REQUESTS, _forecast_rate, judge_low_traffic
-from gitops_rollout.analysis.preset_check import _LONG_BASELINE, SLICE_SECONDS, grid_before
+from gitops_rollout.analysis.low_traffic import USUAL_REQUESTS, forecast_rate, judge_low_traffic
+from gitops_rollout.analysis.preset_check import LONG_BASELINE, SLICE_SECONDS, grid_before
 from gitops_rollout.analysis.preset_queries import Query, TimeGrid
 from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.sizing_load import evaluate_under_load
@@ -37,17 +37,17 @@ def pass_without_waiting(
 
 
 def may_rely_on_load_test(check: Check, soak: Soak) -> bool:
-    is_allowed = check.low_traffic is LowTraffic.PASS and soak.test_requests >= _USUAL_REQUESTS
+    is_allowed = check.low_traffic is LowTraffic.PASS and soak.test_requests >= USUAL_REQUESTS
     return is_allowed and soak.may_be_clear(check, measured=0)
 
 
 def _pass_on_load_test(
     check: Check, source: MetricSource, soak: Soak, query: Query, finding: Finding
 ) -> Finding | None:
-    if not may_rely_on_load_test(check, soak) or finding.requests >= _USUAL_REQUESTS:
+    if not may_rely_on_load_test(check, soak) or finding.requests >= USUAL_REQUESTS:
         return None
     expected = finding.requests * soak.length / max(1, soak.now - soak.warmup_ends_at(check))
-    if finding.requests >= MIN_REQUESTS and expected >= _USUAL_REQUESTS:
+    if finding.requests >= MIN_REQUESTS and expected >= USUAL_REQUESTS:
         return None  # this spares Prometheus the forecast's queries
     needed = _count_needed_requests(check, soak, query)
     if needed is None:
@@ -71,11 +71,11 @@ def _count_needed_requests(check: Check, soak: Soak, query: Query) -> int | None
     recent = grid_before(soak.now, soak)
     if soak.is_last:
         # A recent lull may only lie between two conversations.
-        hours = TimeGrid.between(soak.now - _LONG_BASELINE, soak.now, 4 * SLICE_SECONDS)
-        rates = (_forecast_rate(check, soak, grid, query)[0] for grid in (recent, hours))
+        hours = TimeGrid.between(soak.now - LONG_BASELINE, soak.now, 4 * SLICE_SECONDS)
+        rates = (forecast_rate(check, soak, grid, query)[0] for grid in (recent, hours))
         idle_rate = _FEW_REQUESTS / (_LONGEST_SOAKS * soak.length)
         return 0 if all(rate is not None and rate < idle_rate for rate in rates) else None
-    rate, _ = _forecast_rate(check, soak, recent, query)
+    rate, _ = forecast_rate(check, soak, recent, query)
     if rate is None or rate * soak.length >= _CLEAR_REQUESTS:
         return None
     return MIN_REQUESTS if rate * soak.length >= MIN_REQUESTS else 0

@@ -37,7 +37,7 @@ from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.metric_window import DEFAULT_SOAK_SECONDS, Soak
 from gitops_rollout.rollout.state.timestamps import format_timestamp
 
-_USUAL_REQUESTS = 100
+USUAL_REQUESTS = 100
 """The requests without a failure that a pass needs at a limit of 1 %."""
 _LONGEST_EXTENSION = 1800
 _BUSY_MINUTES = 4
@@ -83,21 +83,21 @@ def forecast_low_traffic(
         )
         if not any(own.scraped):
             return undecided  # its metric is missing
-    rate, is_scraped_now = _forecast_rate(check, soak, grid_before(soak.now, soak), query)
+    rate, is_scraped_now = forecast_rate(check, soak, grid_before(soak.now, soak), query)
     if rate is None:
         return undecided
     expected = round(rate * soak.length)
-    needed = _USUAL_REQUESTS if check.min_requests is None else max(1, check.min_requests)
+    needed = USUAL_REQUESTS if check.min_requests is None else max(1, check.min_requests)
     if expected >= needed:
         return undecided
     forecast = f"low traffic: expect about {plural(expected, 'request')} in this soak, too few for a verdict"
-    wait = _describe_wait(check, soak, expected) or "it waits for more"
+    wait = describe_wait(check, soak, expected) or "it waits for more"
     description = f"{undecided}; {forecast}; {wait}"
     is_measuring = undecided.is_measuring or is_scraped_now
     return replace(undecided, description=description, is_measuring=is_measuring, lacks_requests=True)
 
 
-def _forecast_rate(check: Check, soak: Soak, grid: TimeGrid, query: Query) -> tuple[float | None, bool]:
+def forecast_rate(check: Check, soak: Soak, grid: TimeGrid, query: Query) -> tuple[float | None, bool]:
     """Return the requests a second that the candidate can expect, if known, and whether it is scraped."""
     candidate = read_requests(check, soak.subject, grid, query)
     stable = read_requests(check, soak.subject.stable, grid, query)
@@ -134,7 +134,7 @@ def judge_low_traffic(
     measured = (
         f"low traffic: {plural(requests, 'request')} in {format_duration(grid.slice_count * grid.step)}"
     )
-    wait = _describe_wait(check, soak, round(sum(candidate.completed)))
+    wait = describe_wait(check, soak, round(sum(candidate.completed)))
     if soak.by_connection and (kept := round(sum(stable.ended[grid.slice_count // 2 :]))) > requests:
         measured += f", while open connections sent stable {kept} in the last half of that time"
     elif not wait and _has_traffic_stopped(check, soak, query, candidate):
@@ -164,11 +164,11 @@ def _weigh_excess(check: Check, requests: int, sample: Finding, undecided: Findi
         return sample if sample.lacks_requests else undecided
     # A few slow or long answers may come from their prompts, so only failures are conclusive.
     if check.preset is not Preset.ERRORS:
-        return replace(undecided, lacks_requests=requests < _USUAL_REQUESTS)
+        return replace(undecided, lacks_requests=requests < USUAL_REQUESTS)
     return undecided if requests < (check.min_requests or 0) else sample
 
 
-def _describe_wait(check: Check, soak: Soak, requests: int) -> str:
+def describe_wait(check: Check, soak: Soak, requests: int) -> str:
     """Explain why a small sample without a fault does not pass yet; empty if it does."""
     if requests < (check.min_requests or 0):
         return f"waiting for {check.min_requests} requests, as minRequests demands"
@@ -222,4 +222,4 @@ def _was_busy_until_the_end(completed: Sequence[float]) -> bool:
     width = 60 // SLICE_SECONDS
     latest = completed[::-1]
     minutes = [sum(latest[start : start + width]) for start in range(0, _BUSY_MINUTES * width, width)]
-    return minutes.count(0) <= 1 and sum(minutes) >= _USUAL_REQUESTS
+    return minutes.count(0) <= 1 and sum(minutes) >= USUAL_REQUESTS

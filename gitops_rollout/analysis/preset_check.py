@@ -68,8 +68,8 @@ SHORT_WINDOW = 120
 SLICE_SECONDS, _MAX_RECENT_SECONDS, DAY = 15, 1800, 86_400
 QUANTILE = 0.95
 _QUIET_RATE = 0.1
-"""Below this many requests a second, the baseline is `_LONG_BASELINE` seconds long."""
-_LONG_BASELINE = 4 * 3600
+"""Below this many requests a second, the baseline is `LONG_BASELINE` seconds long."""
+LONG_BASELINE = 4 * 3600
 _MISTAKES_NOTE = "before runtime 1.6, Dynamo counts clients' mistakes as failures"
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
@@ -276,7 +276,7 @@ class _Evaluation:
         if self._stable_source is None or not 0 < rate < _QUIET_RATE:
             return None
         end = self.soak.began or self.soak.step_started
-        grid = TimeGrid.between(end - max(_LONG_BASELINE, 3 * self.soak.length), end, 4 * SLICE_SECONDS)
+        grid = TimeGrid.between(end - max(LONG_BASELINE, 3 * self.soak.length), end, 4 * SLICE_SECONDS)
         return grid if _is_spread(self._read(self._stable_source, grid)) else None
 
     @cached_property
@@ -352,7 +352,7 @@ class _Evaluation:
         if stable is not None and sum(stable.total) >= BASELINE_REQUESTS:
             return allow_for_mistakes(maximum, Tally(stable.bad, stable.total), is_concurrent=is_concurrent)
         end = self.soak.step_started if self.source.shared else self.soak.now
-        hours = self._read(source, TimeGrid.between(end - _LONG_BASELINE, end, 4 * SLICE_SECONDS))
+        hours = self._read(source, TimeGrid.between(end - LONG_BASELINE, end, 4 * SLICE_SECONDS))
         return allow_for_mistakes(maximum, latest_failures(hours), is_concurrent=False)
 
     def _judge_ratio(self) -> Iterator[Finding]:

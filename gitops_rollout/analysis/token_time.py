@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from gitops_rollout.analysis.early_pass import may_rely_on_load_test
-from gitops_rollout.analysis.low_traffic import _describe_wait
+from gitops_rollout.analysis.low_traffic import describe_wait
 from gitops_rollout.analysis.preset_check import grid_before, grid_since_warmup
 from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
 from gitops_rollout.analysis.wording import describe_bounds, format_value, report_no_baseline, report_no_data
@@ -152,7 +152,7 @@ def _judge_evidence(
         return Finding(Answer.UNKNOWN, "the candidate has generated no token, unlike stable")
     if own.busy_slices >= _ENOUGH:
         return Finding(Answer.YES, measured)
-    wait = _describe_wait(check, soak, own.busy_slices)
+    wait = describe_wait(check, soak, own.busy_slices)
     return Finding(
         Answer.UNKNOWN if wait else Answer.YES,
         f"low traffic: {measured}; {wait or 'too few answers for a full verdict'}",

@@ -55,9 +55,9 @@ from gitops_rollout.ports import Forge
 from gitops_rollout.reconcile.urgent import stops_rollouts
 from gitops_rollout.report.command_result import (
     CommandResult,
-    _served_abort_result,
     command_result,
     is_deferred,
+    served_abort_result,
 )
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -196,7 +196,7 @@ class Delivery:
                         raise
             report = None  # it is outdated
             if result.took_effect:  # otherwise it says that applying cannot be confirmed
-                results[index] = _served_abort_result(key, command, served)
+                results[index] = served_abort_result(key, command, served)
         return replace(outcome, results=results, report=report)
 
     def _await_abort(self, key: WorkloadKey, recorded: State, deadline: float) -> State | None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
-from gitops_rollout.cli.commands.adopt import _kubectl_for, _open_editor
+from gitops_rollout.cli.commands.adopt import kubectl_for, open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
 from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, parse_plan
 from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
@@ -31,13 +31,13 @@ class InstalledAccounts:
         pipeline = self.runner.pipeline
         pipelines = self.runner.settings.pipelines
         staying = [other for other in pipelines if other.name != pipeline.name and self._is_in_use(other)]
-        needed = {_kubectl_for(cluster) for other in staying for cluster in _list_clusters(other)}
+        needed = {kubectl_for(cluster) for other in staying for cluster in _list_clusters(other)}
         installation = self._find_folder("", NAMESPACE_FILE)
         clusters = _list_clusters(pipeline)
         if not staying:
             clusters += [cluster for other in pipelines for cluster in _list_clusters(other)]
             clusters += _read_home(installation)
-        for kubectl, cluster in {_kubectl_for(cluster): cluster for cluster in clusters}.items():
+        for kubectl, cluster in {kubectl_for(cluster): cluster for cluster in clusters}.items():
             folder = self._find_folder(f"clusters/{dns_label(cluster.context or '')}", "account/account.yaml")
             folder = folder or ("" if staying else installation)
             if folder and kubectl not in needed and self._has_account(cluster):
@@ -51,7 +51,7 @@ class InstalledAccounts:
         return ""
 
     def _has_account(self, cluster: ClusterSettings) -> bool:
-        with _open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
+        with open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
             return editor.live("v1", "ServiceAccount", NAMESPACE, NAMESPACE) is not None
 
     def _is_in_use(self, pipeline: Pipeline) -> bool:
@@ -59,7 +59,7 @@ class InstalledAccounts:
         cluster = pipeline.separate_sync_cluster or pipeline.cluster
         if pipeline.apply or cluster is None:
             return True
-        with _open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
+        with open_editor(self.runner, cluster, _name_cache(cluster)) as editor:
             tools = read_sync_tools(editor)
         output = pipeline.output
         syncers = tools.syncers.values()

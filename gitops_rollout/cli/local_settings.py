@@ -23,7 +23,7 @@ from gitops_rollout.pipeline.settings_file import (
 )
 
 
-def _select_pipelines(
+def select_pipelines(
     config: Path | None,
     name: str | None,
     reads_arguments: Callable[[Pipeline], bool],

@@ -7,7 +7,7 @@ from pathlib import Path
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import Refused
 from gitops_rollout.git.local_trees import DiskTree
-from gitops_rollout.git.user_checkout import _push_head, commit_new_files, list_ignored, list_uncommitted
+from gitops_rollout.git.user_checkout import commit_new_files, list_ignored, list_uncommitted, push_head
 from gitops_rollout.onboarding.repository import Checkout, locate_checkout
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.connections import resolve_repository_url
@@ -48,7 +48,7 @@ class SourceCopy:
     def push(self) -> bool:
         """Return whether the source's branch now has the checkout's commits."""
         checkout = self.checkout
-        return checkout is not None and checkout.branch == self.branch and _push_head(checkout.root)
+        return checkout is not None and checkout.branch == self.branch and push_head(checkout.root)
 
     def describe_push(self) -> str:
         if self.checkout is not None and self.checkout.branch != self.branch:

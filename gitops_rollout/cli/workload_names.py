@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 
 _REFERENCE = re.compile(
     r"\s*(?:(?P<kind>[^/\s]+)/)?(?P<name>[^/\s]+)(?:\s+(?:-n|--namespace)\s+(?P<ns>\S+))?\s*"
@@ -40,7 +40,7 @@ class WorkloadName:
     @property
     def is_complete(self) -> bool:
         """Return whether it identifies a workload within a pipeline without any lookup."""
-        return bool(self.kind and self.namespace) and _workload_stem(self.name) is None
+        return bool(self.kind and self.namespace) and workload_stem(self.name) is None
 
     def allows(self, key: WorkloadKey) -> bool:
         """Return whether a workload has the kind and the namespace that were given."""

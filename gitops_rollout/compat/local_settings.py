@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
-from gitops_rollout.cli.local_settings import _select_pipelines
+from gitops_rollout.cli.local_settings import select_pipelines
 
 
 def select_local_settings(
@@ -17,5 +17,5 @@ def select_local_settings(
 
     The file at the root of `checkout` is used if the current folder has none.
     """
-    settings, (pipeline,) = _select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
+    settings, (pipeline,) = select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
     return settings, pipeline

@@ -66,7 +66,7 @@ class Comparison:
         return not has_findings and all(workload.has_nothing_to_report for workload in self.workloads)
 
 
-def _join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
+def join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
     """Join the comparisons of several pipelines, by name. The sources are those of the first."""
     first, *others = results.values()
     if not others:

@@ -28,7 +28,7 @@ from gitops_rollout.kinds.accelerators import CLAIM_FIELDS, count_claimed_device
 from gitops_rollout.kinds.chart_labels import version_labels
 from gitops_rollout.kinds.config_map_diff import compare_specs
 from gitops_rollout.kinds.deployment import manifest
-from gitops_rollout.kinds.own_counts import _separate_scaling
+from gitops_rollout.kinds.own_counts import separate_scaling
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.source.parsed_source import ObjectKey
 
@@ -122,7 +122,7 @@ def _compare_specs(kind: Kind, old: Spec, new: Spec) -> Impact:
     labels = [*_compare_version_labels(kind, old, new)]
     if labels and not impact.restarts:
         impact = replace(impact, verdict=Verdict.RESTART, components=kind.footprint(new, Verdict.RESTART))
-    return replace(_separate_scaling(kind, old, new, impact), changes=(*impact.changes, *labels))
+    return replace(separate_scaling(kind, old, new, impact), changes=(*impact.changes, *labels))
 
 
 def _compare_version_labels(kind: Kind, old: Spec, new: Spec) -> Iterator[FieldChange]:

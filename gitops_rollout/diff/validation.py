@@ -63,7 +63,7 @@ class _TreeOfArguments(DiskTree):
         return iter([entry]) if entry else super().walk(commit, path)
 
 
-def _join_validations(results: Sequence[Validation]) -> Validation:
+def join_validations(results: Sequence[Validation]) -> Validation:
     return Validation(
         tuple(key for result in results for key in result.workloads),
         tuple(dict.fromkeys(problem for result in results for problem in result.problems)),

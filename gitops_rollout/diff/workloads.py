@@ -29,7 +29,7 @@ from gitops_rollout.kinds.revision.references import find_config_maps, find_refe
 from gitops_rollout.passthrough.attachments.findings import forecast_attachments
 from gitops_rollout.passthrough.attachments.objectives import forecast_objectives
 from gitops_rollout.passthrough.bypasses import forecast_bypasses
-from gitops_rollout.passthrough.deployment_names import _find_targeting, warn_of_named_deployment
+from gitops_rollout.passthrough.deployment_names import find_targeting, warn_of_named_deployment
 from gitops_rollout.passthrough.edits.forecast import EditForecast, will_hold
 from gitops_rollout.passthrough.edits.messages import build_warning
 from gitops_rollout.passthrough.pod_selectors import PodSelector, read_source_selectors
@@ -169,7 +169,7 @@ class Side:
     def _selector_warnings(self, key: WorkloadKey, policy: Policy, earlier: "Side") -> Iterator[Problem]:
         renames = is_parallel(policy.strategy) and policy.strategy is not Strategy.RECREATE
         if renames:
-            yield from _find_targeting(self.source, key).values()
+            yield from find_targeting(self.source, key).values()
             yield from warn_of_named_deployment(self.source, key)
         yield from self.selector_forecast.warnings(
             key, earlier.source, renames=renames, gateway=policy.gateway

@@ -18,7 +18,7 @@ def commit_new_files(root: Path, files: Sequence[str], message: str) -> None:
         raise
 
 
-def _push_head(root: Path) -> bool:
+def push_head(root: Path) -> bool:
     """Return whether the push succeeded. Git's error is dropped, because it may quote a URL's password."""
     with suppress(Refused):
         _git(root, "push", "--quiet", "origin", "HEAD")

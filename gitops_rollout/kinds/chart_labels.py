@@ -33,16 +33,16 @@ def without_version_labels(text: Object) -> Object:
     return mapping(_strip(text, kept))
 
 
-def _list_version_labels(value: Json) -> list[tuple[str, Json]]:
+def list_version_labels(value: Json) -> list[tuple[str, Json]]:
     """Return the version labels anywhere in a spec, in an order that ignores how its keys are written."""
     found: list[tuple[str, Json]] = []
     for member in sequence(value):
-        found += _list_version_labels(member)
+        found += list_version_labels(member)
     for key, member in sorted(mapping(value).items()):
         if key == "labels":
             found += version_labels(mapping(member)).items()
         elif key not in _WITHOUT_POD_LABELS:
-            found += _list_version_labels(member)
+            found += list_version_labels(member)
     return found
 
 

@@ -83,7 +83,7 @@ def list_counts(kind: Kind, controls: Object) -> dict[str, int]:
     return {**kind.written_counts(controls), **kind.git_owned_counts(controls)}
 
 
-def _separate_scaling(kind: Kind, old: Spec, new: Spec, impact: Impact) -> Impact:
+def separate_scaling(kind: Kind, old: Spec, new: Spec, impact: Impact) -> Impact:
     """Count only the pods that get a successor as restarted, if one update changes pods and counts."""
     if list_counts(kind, old.controls) == list_counts(kind, new.controls):
         return impact

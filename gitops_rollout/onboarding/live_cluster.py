@@ -11,7 +11,7 @@ from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, STATUS_CONFIG_MAP
-from gitops_rollout.cluster.sync_tools.holds import _EVENT_VERSIONS, _list_served
+from gitops_rollout.cluster.sync_tools.holds import EVENT_VERSIONS, list_served
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS
 from gitops_rollout.kinds.registry import KINDS, known_kinds
@@ -36,7 +36,7 @@ _LISTED = {
     "Kustomization": ("kustomize.toolkit.fluxcd.io/v1",),
     "GitRepository": ("source.toolkit.fluxcd.io/v1",),
     "HelmRelease": ("helm.toolkit.fluxcd.io/v2",),
-    **_EVENT_VERSIONS,
+    **EVENT_VERSIONS,
     **dict.fromkeys(("Application", "AppProject"), ("argoproj.io/v1alpha1",)),
 }
 """The kinds to list besides the workloads, each with the API versions to try."""
@@ -98,7 +98,7 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
     forbidden = []
     for kind, versions in kinds.items():
         try:
-            if (found := _list_served(cluster, kind, *versions)) is not None:
+            if (found := list_served(cluster, kind, *versions)) is not None:
                 listed[kind] = found
         except NotReadable:
             forbidden.append(kind)

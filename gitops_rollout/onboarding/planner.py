@@ -12,7 +12,7 @@ from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
-from gitops_rollout.cluster.observe.adoption import _scaler
+from gitops_rollout.cluster.observe.adoption import find_scaler
 from gitops_rollout.diff.hand_over import review_repository
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.deploy.carried import find_predecessors
@@ -21,13 +21,13 @@ from gitops_rollout.onboarding.left_out import PASSES_THROUGH, find_other_server
 from gitops_rollout.onboarding.live_metrics import ask_prometheus
 from gitops_rollout.onboarding.policies import (
     Placement,
-    _with_folder,
     choose_policies,
     place_policies,
     read_as_workloads,
+    with_folder,
 )
 from gitops_rollout.onboarding.proposal import canary, layout
-from gitops_rollout.onboarding.proposal.capacity import _avoid_conflicts, fit_capacity
+from gitops_rollout.onboarding.proposal.capacity import avoid_conflicts, fit_capacity
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of
 from gitops_rollout.onboarding.proposal.home import describe_home, place_of
 from gitops_rollout.onboarding.proposal.order import order_production
@@ -46,14 +46,14 @@ from gitops_rollout.onboarding.remote_charts import find_remote_servers
 from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.builds import Builder
-from gitops_rollout.onboarding.synced.dependants import _remove_reference
-from gitops_rollout.onboarding.synced.deployed import Deployed, _list_further_sources
+from gitops_rollout.onboarding.synced.dependants import remove_reference
+from gitops_rollout.onboarding.synced.deployed import Deployed, list_further_sources
 from gitops_rollout.onboarding.synced.targets import SyncGraph
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, find_destination, list_carried
 from gitops_rollout.revision.describe import list_images
 from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.lint.manifests.sync_fields import _MANUAL_FIELDS, DESTINATION_FIELDS
+from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS, MANUAL_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.model_servers import list_servers
 from gitops_rollout.source.parsed_source import Source
@@ -87,7 +87,7 @@ def _is_scaled_in_cluster(review: SyncReview, cluster: ClusterFacts, key: Worklo
     kind = review.source.kinds[key.kind]
     written = kind.counts(review.source.specs[key].controls)
     live = cluster.workloads.get(key, {})
-    running = kind.observed.read(live) if _scaler(live) else None
+    running = kind.observed.read(live) if find_scaler(live) else None
     differs = running is not None and kind.counts(running.controls) != written
     return WHOLE in written and (differs or review._is_count_ignored(key))
 
@@ -372,7 +372,7 @@ class _Planner:
         for transfer in review.transfers:
             title = f"{transfer.owner['kind']}/{name_of(transfer.owner)}"
             for hold in review.find_holds(transfer):
-                if hold.field in _MANUAL_FIELDS:
+                if hold.field in MANUAL_FIELDS:
                     self.manual_syncs.setdefault(review.pipeline.name, []).append(hold)
                 elif file := self._stop_waiting(hold):
                     self.resolved.setdefault(review.pipeline.name, []).append(hold)
@@ -397,7 +397,7 @@ class _Planner:
         may_edit = request.has_checkout and request.writes_files and request.proposes_policies
         if self.graph is None or not may_edit or hold.field not in ("dependsOn", "healthChecks"):
             return ""
-        return _remove_reference(self.graph.builder, hold, self.edits)
+        return remove_reference(self.graph.builder, hold, self.edits)
 
     def _explain_carried(self, review: SyncReview, cluster: ClusterFacts) -> None:
         for owner in review.deployers:
@@ -582,9 +582,7 @@ class _Planner:
         added = placement.render([best for best, _ in chosen.values()])
         self.files = files.with_files(added)
         # The policies decide which of the old owners' settings still matter.
-        proposed = (
-            self.files.read(_with_folder(pipeline, placement)) if added and review.transfers else source
-        )
+        proposed = self.files.read(with_folder(pipeline, placement)) if added and review.transfers else source
         self._explain_hand_over(replace(review, source=proposed), cluster)
         return self._with_folder(fields, placement.new_folder) if added and placement.new_folder else fields
 
@@ -605,7 +603,7 @@ class _Planner:
             or self.request.extends
         ):
             return fields
-        for target in _list_further_sources(self.graph, review):
+        for target in list_further_sources(self.graph, review):
             if any(not key_of(built.value).namespace for built in target.objects):
                 fields = {"defaultNamespace": target.namespace, **fields}
             self.evidence.append(Evidence(pipeline.name, target.folder, f"{target.title} deploys it too"))
@@ -625,7 +623,7 @@ class _Planner:
         fitted = fit_capacity(
             source, cluster, option, request.spare_gpus, accepts_downtime=request.accepts_downtime
         )
-        return fitted if request._refuses_downtime else _avoid_conflicts(source, cluster, option, fitted)
+        return fitted if request._refuses_downtime else avoid_conflicts(source, cluster, option, fitted)
 
     def _describe_choice(
         self,

@@ -106,7 +106,7 @@ def read_as_workloads(files: SourceFiles, pipeline: Pipeline, keys: Sequence[Wor
     """Read the source as if a RevisionRollout named each of these objects."""
     placement = place_policies(files, pipeline, dict.fromkeys(keys, ""))
     named = [Canary(key, replica_steps(1), is_parallel=True) for key in keys]
-    return files.with_files(placement.render(named)).read(_with_folder(pipeline, placement))
+    return files.with_files(placement.render(named)).read(with_folder(pipeline, placement))
 
 
 def choose_policies(
@@ -122,7 +122,7 @@ def choose_policies(
     """
     remaining = {key: list(canaries) for key, canaries in options.items()}
     objections: dict[WorkloadKey, list[str]] = {key: [] for key in options}
-    extended = _with_folder(pipeline, placement)
+    extended = with_folder(pipeline, placement)
     while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
         source = files.with_files(placement.render(tried)).read(extended)
         forecast = None if all(canary.keeps_name for canary in tried) else build_forecast(source, cluster)
@@ -150,7 +150,7 @@ def choose_policies(
     }
 
 
-def _with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
+def with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
     if not placement.new_folder:
         return pipeline
     source = pipeline.source

@@ -140,12 +140,12 @@ class ReleaseProposer:
         return any(seems_workload(content) for _, content in self.survey.read_files(chart))
 
     @cached_property
-    def _values(self) -> "_ValuesFinder":
-        return _ValuesFinder(self.survey)
+    def _values(self) -> "ValuesFinder":
+        return ValuesFinder(self.survey)
 
 
 @dataclass
-class _ValuesFinder:
+class ValuesFinder:
     """Guesses the values files of charts that no sync object deploys."""
 
     survey: Survey

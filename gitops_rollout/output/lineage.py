@@ -43,7 +43,7 @@ class Lineage:
         """Yield each commit with a readable rollout file and its state, the newest first."""
         for commit in self.commits:
             raw = self.location.repository.read(commit, f"{self.location.folder}/{rollout_file.NAME}")
-            state = _parse_state(self.location.key, raw) if raw is not None else None
+            state = parse_state(self.location.key, raw) if raw is not None else None
             if state is not None:
                 yield commit, state
 
@@ -109,7 +109,7 @@ class Lineage:
 
 
 @lru_cache(maxsize=1024)
-def _parse_state(key: WorkloadKey, raw: bytes) -> State | None:
+def parse_state(key: WorkloadKey, raw: bytes) -> State | None:
     try:
         return rollout_file.parse_rollout_file(key, {rollout_file.NAME: raw}).state
     except rollout_file.BadRolloutFile:

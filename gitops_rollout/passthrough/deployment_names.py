@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.autoscalers.targets import _FOLLOWING_KINDS
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWING_KINDS
 from gitops_rollout.kinds.deployment.manifest import KIND
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
@@ -22,7 +22,7 @@ def warn_of_named_deployment(source: Source, key: WorkloadKey) -> Iterator[Probl
     if key.kind != KIND:
         return
     pattern = re.compile(_IN_TEXT.format(re.escape(key.name)), re.IGNORECASE)
-    targeting = _find_targeting(source, key)
+    targeting = find_targeting(source, key)
     for found in _list_referrers(source, key):
         if found not in targeting and _names(source.passthrough[found].value, key, found.namespace, pattern):
             message = (
@@ -33,7 +33,7 @@ def warn_of_named_deployment(source: Source, key: WorkloadKey) -> Iterator[Probl
             yield Problem(file=source.passthrough.file(found), code=GRAPH_RENAMED, message=message)
 
 
-def _find_targeting(source: Source, key: WorkloadKey) -> dict[ObjectKey, Problem]:
+def find_targeting(source: Source, key: WorkloadKey) -> dict[ObjectKey, Problem]:
     """Return the objects that have a workload as their target and cannot follow it. They hold its rename."""
     remedy = "Remove it, or write strategy: Recreate, which has downtime" if key.kind == KIND else "Remove it"
     return {
@@ -52,7 +52,7 @@ def _list_referrers(source: Source, key: WorkloadKey) -> Iterator[ObjectKey]:
     for found in source.passthrough.mentioning_deployments:
         raw = source.passthrough.raw(found)
         is_near = found.namespace == key.namespace or key.namespace.encode() in raw
-        if is_near and key.name.encode() in raw and found.kind not in _FOLLOWING_KINDS:
+        if is_near and key.name.encode() in raw and found.kind not in FOLLOWING_KINDS:
             yield found
 
 

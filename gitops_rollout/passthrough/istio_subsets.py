@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.references import Reference, _host_ref
+from gitops_rollout.passthrough.references import Reference, host_ref
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.traffic.gateway_api.target_port import backend_selector
 
@@ -21,7 +21,7 @@ class Subset(NamedTuple):
 def list_used_subsets(index: ReferenceIndex, rule: ObjectKey, namespace: str) -> Iterator[Subset]:
     """Yield a rule's subsets that get requests, if its host is a Service in `namespace`."""
     spec = at(index.objects.get(rule), "spec")
-    host = _host_ref(text(at(spec, "host")), rule.namespace)
+    host = host_ref(text(at(spec, "host")), rule.namespace)
     service = backend_selector(index.objects.get(ObjectKey(namespace, "", "Service", host.name), {}))
     if host.namespace != namespace or not service:
         return

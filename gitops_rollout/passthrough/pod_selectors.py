@@ -34,8 +34,8 @@ _SELECTOR_FIELDS = frozenset(
         *("endpointSelector", "fromEndpoints", "toEndpoints"),
     }
 )
-_MESH_ACCESS_KINDS = ("AuthorizationPolicy", "PeerAuthentication", "RequestAuthentication", "Server")
-_NAMESPACE_NAME = "kubernetes.io/metadata.name"
+MESH_ACCESS_KINDS = ("AuthorizationPolicy", "PeerAuthentication", "RequestAuthentication", "Server")
+NAMESPACE_NAME = "kubernetes.io/metadata.name"
 _CILIUM_NAMESPACE = "io.kubernetes.pod.namespace"
 _CILIUM_PREFIX = re.compile("^(k8s|any):")
 _PEER_INDEX = re.compile(r"\[\d+\](\.podSelector)?$")
@@ -66,7 +66,7 @@ class PodSelector:
         return f"{self.key.kind} {self.key.name}"
 
     def reaches(self, namespace: str) -> bool:
-        return satisfies(PodLabels({_NAMESPACE_NAME: namespace}), self.namespaces)
+        return satisfies(PodLabels({NAMESPACE_NAME: namespace}), self.namespaces)
 
     def selects(self, pods: Iterable[PodLabels]) -> bool:
         return any(satisfies(pod, self.requirements) for pod in pods)
@@ -116,7 +116,7 @@ def read_selectors(
             purpose = f"{key} {_PEER_INDEX.sub('', path)}"
         requirements = list(_read_requirements(selector))
         named_namespaces = tuple(
-            {**entry, "key": _NAMESPACE_NAME} for entry in requirements if entry["key"] == _CILIUM_NAMESPACE
+            {**entry, "key": NAMESPACE_NAME} for entry in requirements if entry["key"] == _CILIUM_NAMESPACE
         )
         has_rules = any(spec.get(direction) for direction in ("ingress", "egress"))
         yield PodSelector(
@@ -125,10 +125,10 @@ def read_selectors(
             document=document,
             path=path,
             requirements=tuple(entry for entry in requirements if entry["key"] != _CILIUM_NAMESPACE),
-            namespaces=named_namespaces or _read_namespaces(parent, key.namespace),
+            namespaces=named_namespaces or read_namespaces(parent, key.namespace),
             purpose=purpose,
             is_subject=is_subject,
-            controls_access=is_network_policy or key.kind in _MESH_ACCESS_KINDS,
+            controls_access=is_network_policy or key.kind in MESH_ACCESS_KINDS,
             allows=has_rules if is_network_policy else text(spec.get("action")).lower() != "deny",
         )
 
@@ -165,7 +165,7 @@ def _read_requirements(selector: Object) -> Iterator[Object]:
         yield {**entry, "key": _CILIUM_PREFIX.sub("", text(entry.get("key")))}
 
 
-def _read_namespaces(parent: Object, own_namespace: str) -> tuple[Object, ...]:
+def read_namespaces(parent: Object, own_namespace: str) -> tuple[Object, ...]:
     """Read the namespaces beside a selector, as a NetworkPolicy, an affinity or a monitor writes them."""
     selector = parent.get("namespaceSelector")
     names = sequence(at(selector, "matchNames") or parent.get("namespaces"))
@@ -173,7 +173,7 @@ def _read_namespaces(parent: Object, own_namespace: str) -> tuple[Object, ...]:
         return ()
     # A monitor, which has a `selector`, can only name namespaces. The others select them by label.
     if not names and isinstance(selector, dict) and "selector" not in parent:
-        return tuple(entry for entry in _read_requirements(selector) if entry["key"] == _NAMESPACE_NAME)
+        return tuple(entry for entry in _read_requirements(selector) if entry["key"] == NAMESPACE_NAME)
     if not names and not own_namespace:
         return ()
-    return ({"key": _NAMESPACE_NAME, "operator": "In", "values": list(names) or [own_namespace]},)
+    return ({"key": NAMESPACE_NAME, "operator": "In", "values": list(names) or [own_namespace]},)

@@ -233,10 +233,10 @@ def read_references(key: ObjectKey, manifest: Object) -> Iterator[Reference]:
             yield Reference(key, path, Relation.OTHER, target, entry)
     spec = mapping(manifest.get("spec"))
     for path, host, entry in _backend_hosts(key.kind, spec):
-        yield Reference(key, path, Relation.BACKEND, _host_ref(host, key.namespace), entry)
+        yield Reference(key, path, Relation.BACKEND, host_ref(host, key.namespace), entry)
     if key.kind == "DestinationRule":
         host = text(spec.get("host"))
-        yield Reference(key, ("spec", "host"), Relation.TARGET, _host_ref(host, key.namespace), host)
+        yield Reference(key, ("spec", "host"), Relation.TARGET, host_ref(host, key.namespace), host)
 
 
 def _walk(value: Json, path: _Path, field: str) -> Iterator[tuple[_Path, str, Json]]:
@@ -312,7 +312,7 @@ def _backend_hosts(kind: str, spec: Object) -> Iterator[tuple[_Path, str, Json]]
                 yield path, host, entry
 
 
-def _host_ref(host: str, namespace: str) -> Ref:
+def host_ref(host: str, namespace: str) -> Ref:
     name, *rest = host.split(".")
     return Ref("Service", rest[0] if rest else namespace, name)
 

@@ -120,7 +120,7 @@ def list_senders(
     removed = finder.without_followed(exposure.generated - (after or Exposure()).generated)
     for way in finder.to(removed, are_removed=after is not None):
         if way.means is not InboundKind.EXPOSED:
-            yield _sender_of(way, finder.namespace)
+            yield sender_of(way, finder.namespace)
 
 
 def _list_subsets(index: SenderIndex, namespace: str, before: Exposure, after: Exposure) -> Iterator[Sender]:
@@ -137,7 +137,7 @@ def _list_subsets(index: SenderIndex, namespace: str, before: Exposure, after: E
                 yield Sender(key, (labels,), frozenset(), *index.locate(key), key.namespace != namespace)
 
 
-def _sender_of(way: InboundPath, namespace: str) -> Sender:
+def sender_of(way: InboundPath, namespace: str) -> Sender:
     return Sender(
         way.origin,
         (),

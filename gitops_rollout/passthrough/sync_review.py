@@ -23,10 +23,10 @@ from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.passthrough.workload_needs import summarize_needs
 from gitops_rollout.revision.record import NO_INJECTION
 from gitops_rollout.semantics.flux_variables import has_expressions
-from gitops_rollout.source.lint.manifests.ignore_rules import _ignores_replicas
+from gitops_rollout.source.lint.manifests.ignore_rules import ignores_replicas
 from gitops_rollout.source.lint.manifests.sync_fields import (
-    _RENDERED_FIELDS,
     DESTINATION_FIELDS,
+    RENDERED_FIELDS,
     Scope,
     SyncField,
     Treatment,
@@ -138,9 +138,9 @@ class SyncReview:
         )
         remedy = "it has entries that its file lacks, perhaps from a parent's patch. Add them to the file"
         return [
-            replace(hold, remedy=remedy) if hold.field in _RENDERED_FIELDS else hold
+            replace(hold, remedy=remedy) if hold.field in RENDERED_FIELDS else hold
             for hold in holds
-            if hold.field not in _RENDERED_FIELDS
+            if hold.field not in RENDERED_FIELDS
             or not _has_fields(written.get(hold.field), live.get(hold.field))
         ]
 
@@ -169,7 +169,7 @@ class SyncReview:
         owners += [
             origin.manifest for origin in self.source.rendered_origins.values() if key in origin.objects
         ]
-        return any(_ignores_replicas(owner, self._manifests[key]) for owner in owners)
+        return any(ignores_replicas(owner, self._manifests[key]) for owner in owners)
 
     @cached_property
     def _index(self) -> ReferenceIndex:

@@ -189,7 +189,7 @@ def open_sync_cluster(pipeline: Pipeline, folder: Path) -> SyncCluster | None:
     return SyncCluster(connect, pipeline.output)
 
 
-def _open_pod_proxy(settings: ClusterSettings | None, namespace: str) -> PodProxy | None:
+def open_pod_proxy(settings: ClusterSettings | None, namespace: str) -> PodProxy | None:
     """Return the probe's way through the API server; None inside the cluster, which has a direct one."""
     if settings is None or settings.context is None:
         return None

@@ -39,7 +39,7 @@ from gitops_rollout.output.manifests import changed_sync_folders
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.pipeline.connections import (
-    _open_pod_proxy,
+    open_pod_proxy,
     resolve_repository_url,
 )
 from gitops_rollout.pipeline.diagnosis import check_forge, with_recorded_failures
@@ -206,7 +206,7 @@ class PipelineRunner(OutageWatcher):
             answer.has_conflict for answer in self.cluster_observer.routers.values()
         )
         if self.prober is not None:
-            self.prober.find_proxy = partial(_open_pod_proxy, self.pipeline.cluster)
+            self.prober.find_proxy = partial(open_pod_proxy, self.pipeline.cluster)
         try:
             had_outage = self.outages.read() is not None
             reconciler = self._reconciler(

@@ -39,7 +39,7 @@ from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.probe.engines import Guard
 from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
 from gitops_rollout.probe.rate_limit import RateLimited, choose_pause, parse_retry_after
-from gitops_rollout.probe.replies import Ending, Pair, Reply, _parse_json, excerpt, parse_reply
+from gitops_rollout.probe.replies import Ending, Pair, Reply, excerpt, parse_json, parse_reply
 from gitops_rollout.probe.targets import Target
 
 MAX_RESPONSE_BYTES, MAX_RESPONSE_LINES = 4 * 2**20, 50_000
@@ -184,7 +184,7 @@ class PodClient:
             return Reply(_classify(error), status, time.monotonic() - started)
         body, arrivals = read
         seconds, text = time.monotonic() - started, body.decode(errors="replace")
-        if proxy and status != 200 and at(_parse_json(text), "kind") == "Status":
+        if proxy and status != 200 and at(parse_json(text), "kind") == "Status":
             return Reply(Ending.UNREACHABLE, 0)  # the API server's own answer
         # The ids of a list are not masked, because a short key may be part of a model's name.
         if status != 200 or '"error"' in text:

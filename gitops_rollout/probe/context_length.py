@@ -14,8 +14,8 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import AnswerChange, Api, ProbeRequest
 from gitops_rollout.probe.conversation import FILLER, Conversation
 from gitops_rollout.probe.grading import TOO_LONG, Grade, grade_answer
-from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS, SAME_PROMPT, tell_story
-from gitops_rollout.probe.reading import _build_body
+from gitops_rollout.probe.questions import QUESTIONS, RECALL_QUESTIONS, RECALL_TOPIC, SAME_PROMPT, tell_story
+from gitops_rollout.probe.reading import build_body
 from gitops_rollout.probe.remedies import advise_setting
 from gitops_rollout.probe.replies import Pair, excerpt
 from gitops_rollout.rollout.state.facts import Answer, Finding
@@ -93,7 +93,7 @@ class ContextComparer:
         text = " ".join(islice(cycle(FILLER.split()), tokens))
         body: Object = {"input": text} if api is Api.EMBEDDINGS else {"query": "dog", "documents": [text]}
         if api.generates:
-            body = {**_build_body(api, f"{self.conversation.nonce} {text}", 1), "stream": False}
+            body = {**build_body(api, f"{self.conversation.nonce} {text}", 1), "stream": False}
         # Without a length in its identity, the request finds a recorded one of any length.
         request = ProbeRequest("context", api)
         return self.conversation.send_once(request, model, body, None, spares_stable=context > _MAX_CONFIRMED)
@@ -103,7 +103,7 @@ class ContextComparer:
         self._counted += 1
         if self._counted > _MAX_COUNTED and not padding:
             return None
-        body = {**_build_body(api, QUESTIONS[0].prompt(api), 1), "stream": False}
+        body = {**build_body(api, QUESTIONS[0].prompt(api), 1), "stream": False}
         short = self.conversation.send_once(ProbeRequest("prompt tokens", api), model, body, None)
         old, new = (reply.usage[0] for reply in short)
         if old and new and old != new:
@@ -113,15 +113,17 @@ class ContextComparer:
             )
         if not padding or model in self._shortened:
             return None
-        return self._ask_for_beginning(ProbeRequest(_RECALL, api, padding=padding), model, max_tokens, short)
+        return self._ask_for_beginning(
+            ProbeRequest(RECALL_TOPIC, api, padding=padding), model, max_tokens, short
+        )
 
     def _ask_for_beginning(
         self, request: ProbeRequest, model: str, limit: int, short: Pair
     ) -> Finding | None:
         """Ask for facts from the long prompt's first lines, for as long as only stable recalls them."""
         story = tell_story(request.padding, self.conversation.nonce)
-        for number, question in enumerate(_RECALL_QUESTIONS):
-            body = {**_build_body(request.api, story + question.prompt(request.api), limit), "stream": False}
+        for number, question in enumerate(RECALL_QUESTIONS):
+            body = {**build_body(request.api, story + question.prompt(request.api), limit), "stream": False}
             pair = self.conversation.send_once(request, model, body, number)
             old, new = (reply.usage[0] for reply in pair)
             # Subtracting the short prompt leaves out the template's own tokens.

@@ -27,7 +27,14 @@ from math import ceil
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Probe, ProbeRequest, _spellings
+from gitops_rollout.api.policy.probe import (
+    AnswerChange,
+    Api,
+    Expectation,
+    Probe,
+    ProbeRequest,
+    list_spellings,
+)
 from gitops_rollout.api.policy.probe_requests import prefix_prompt
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.circumstances import Circumstances
@@ -54,7 +61,7 @@ _DEFAULT_MAX_TOKENS = 256
 FILLER = "the old man and his dog walk to a small town by the sea in the rain"
 _QUESTION = "Count from one to twenty."
 _SHORT: Object = {"max_tokens": 16, "stream": True}
-_BUILT_IN: Sequence[tuple[Api, Object]] = (
+BUILT_IN: Sequence[tuple[Api, Object]] = (
     (Api.CHAT, {"messages": [{"role": "user", "content": _QUESTION}], **_SHORT}),
     (Api.COMPLETIONS, {"prompt": "one, two, three,", **_SHORT}),
     (Api.EMBEDDINGS, {"input": _QUESTION}),
@@ -170,7 +177,7 @@ def describe_problem(request: ProbeRequest, reply: Reply) -> str:
 
 
 def _both_fail(probe: Probe, request: ProbeRequest, shown: Pair) -> Judgement:
-    replies = shown if probe.is_standalone else map(_without_varying_text, shown)
+    replies = shown if probe.is_standalone else map(without_varying_text, shown)
     stable, candidate = (describe_problem(request, reply) for reply in replies)
     reason = f"stable {stable or 'answers'}" + (candidate and f", and the candidate {candidate}")
     if stable and stable == candidate:
@@ -216,7 +223,7 @@ class Conversation:
         """Send a model the first built-in request that stable accepts for it, or else the candidate."""
         rejections = []
         alone = None
-        for request in _built_in_requests(model):
+        for request in built_in_requests(model):
             if alone and alone.api.generates and request.api.generates:
                 continue
             judgement = self.ask(request, model)._replace(api=request.api)
@@ -230,13 +237,13 @@ class Conversation:
             # Some engines answer the wrong API with 500. A busy or locked one has not rejected the API.
             if stable.ending is not Ending.COMPLETE or stable.status in (401, 403, 429):
                 break
-        faults = (found for found in rejections if not all(map(_rejects_api, found.pair)))
+        faults = (found for found in rejections if not all(map(rejects_api, found.pair)))
         return alone or next(faults, rejections[0])
 
     def try_lost_names(self, listings: Pair) -> list[str]:
         """Call the names that the candidate no longer lists. Return them, from the first that is lost."""
         stable, candidate = listings
-        names = _lost_models(self.probe, listings)
+        names = lost_models(self.probe, listings)
         bases = candidate.base_models
         is_replaced = (
             len(bases) == 1 and bases[0] not in stable.models and not is_ignored(self.probe, bases[0])
@@ -254,13 +261,13 @@ class Conversation:
 
     def _answers(self, name: str) -> bool:
         """Return whether the candidate serves a built-in request under a name. Stable gets no work."""
-        for request in _built_in_requests(name):
+        for request in built_in_requests(name):
             call = Call(request.api, {**json.loads(request.body), "model": name})
             for _ in range(_FAULTS):
                 reply = self.send(Call(Api.MODELS), call).candidate
                 if not describe_problem(request, reply):
                     return True
-                if _rejects_api(reply):
+                if rejects_api(reply):
                     break
             if reply.ending is not Ending.COMPLETE:
                 break
@@ -303,7 +310,7 @@ class Conversation:
         while True:
             calls = [Call(request.api, request=request)] * 2
             if request.api is not Api.MODELS:
-                body = _build_body(request, f"{next(self.numbers)} {self.nonce}")
+                body = build_body(request, f"{next(self.numbers)} {self.nonce}")
                 bodies = self._address(body, model, is_long=request.api.generates)
                 calls = [Call(request.api, addressed, request) for addressed in bodies]
             pair = self.send(*calls)
@@ -331,11 +338,11 @@ class Conversation:
             yield next((name for name in names if name in listing.models), model)
 
 
-def _built_in_requests(model: str) -> Iterator[ProbeRequest]:
-    return (ProbeRequest(f"{api} of {excerpt(model)}", api, json.dumps(body)) for api, body in _BUILT_IN)
+def built_in_requests(model: str) -> Iterator[ProbeRequest]:
+    return (ProbeRequest(f"{api} of {excerpt(model)}", api, json.dumps(body)) for api, body in BUILT_IN)
 
 
-def _build_body(request: ProbeRequest, nonce: str) -> Object:
+def build_body(request: ProbeRequest, nonce: str) -> Object:
     body: Object = json.loads(request.body)
     if request.api.generates:
         limit: Object = {} if "max_completion_tokens" in body else {"max_tokens": _DEFAULT_MAX_TOKENS}
@@ -348,10 +355,10 @@ def _describe_failure(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
     """Complete "the candidate …" if it has not served a request, or has lost a model."""
     if fault := describe_fault(pair.candidate, request.expect):
         return fault
-    return _describe_loss(probe, _lost_models(probe, pair), pair)
+    return describe_loss(probe, lost_models(probe, pair), pair)
 
 
-def _describe_loss(probe: Probe, models: Sequence[str], listings: Pair) -> str:
+def describe_loss(probe: Probe, models: Sequence[str], listings: Pair) -> str:
     """Name the lost models, and the line of the probe's settings that would allow their loss."""
     if not models:
         return ""
@@ -366,7 +373,7 @@ def _describe_loss(probe: Probe, models: Sequence[str], listings: Pair) -> str:
         line = f"ignoredModels: {json.dumps([*probe.ignored_models, *lost], ensure_ascii=False)}"
     else:
         line = ""
-    listed = {name for model in (*stable.models, *candidate.models) for name in _spellings(model)}
+    listed = {name for model in (*stable.models, *candidate.models) for name in list_spellings(model)}
     unmatched = [name for rename in probe.renamed_models for name in rename if name not in listed]
     hint = f" (renamedModels names {first_few(unmatched)}, which neither lists)" if unmatched else ""
     remedy = advise_setting(probe, line) if line else "write renamedModels or ignoredModels"
@@ -383,10 +390,10 @@ def is_sound(reply: Reply) -> bool:
 
 
 def _describe_unusable(probe: Probe, request: ProbeRequest, pair: Pair) -> str:
-    return _describe_garbage(pair) or describe_leak(probe, request, pair)
+    return describe_garbage(pair) or describe_leak(probe, request, pair)
 
 
-def _describe_garbage(pair: Pair) -> str:
+def describe_garbage(pair: Pair) -> str:
     """Complete "the candidate …" if it answers with garbage, and stable does not."""
     stable, candidate = pair
     if not is_sound(stable) or is_sound(candidate) or not candidate.tokens:
@@ -433,7 +440,7 @@ def _may_be_outlier(warm_up: Reply, pair: Pair) -> bool:
     return 200 in (warm_up.status, stable.status) and slower > faster * _STEADY
 
 
-def _lost_models(probe: Probe, pair: Pair) -> list[str]:
+def lost_models(probe: Probe, pair: Pair) -> list[str]:
     listed = set(pair.candidate.models)
     return [
         model
@@ -446,16 +453,16 @@ def is_ignored(probe: Probe, model: str) -> bool:
     return probe.ignores(model)
 
 
-def _rejects_api(reply: Reply) -> bool:
+def rejects_api(reply: Reply) -> bool:
     return reply.ending is Ending.COMPLETE and reply.status in (400, 404, 405, 422, 501)
 
 
-def _without_varying_text(reply: Reply) -> Reply:
+def without_varying_text(reply: Reply) -> Reply:
     """An unknown result is committed whenever its text changes, and a server error may hold an id."""
     return reply if reply.status in (400, 404, 422) else replace(reply, error="")
 
 
-def _conclude(probe: Probe, judgement: Judgement, remedy: str = "") -> Finding:
+def conclude_probe(probe: Probe, judgement: Judgement, remedy: str = "") -> Finding:
     if judgement.outcome is Outcome.FAILED:
         return Finding(Answer.NO, judgement.reason)
     stable = judgement.pair.stable

@@ -17,14 +17,14 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.probe.judge import Call
-from gitops_rollout.probe.replies import Ending, Reply, Withheld, _parse_json
-from gitops_rollout.rollout.state.stable_answers import _ModelReport, fingerprint
+from gitops_rollout.probe.replies import Ending, Reply, Withheld, parse_json
+from gitops_rollout.rollout.state.stable_answers import ModelReport, fingerprint
 
 Fetch = Callable[[Call], Awaitable[Reply]]
 
 _SAFE_OWNERS = frozenset({"vllm", "nvidia", "llamacpp"})
 """The `owned_by` of engines that refuse a wrong request, and whose list of models says all that we need."""
-_SGLANG_OWNER = "sglang"
+SGLANG_OWNER = "sglang"
 _SGLANG_ROUTER_OWNER = "local"
 _SWAPPING_OWNERS = frozenset({"library", "llama-swap"})
 _CONTEXT_PLACES = (("max_model_len",), ("meta", "n_ctx"), ("context_length",), ("context_window",))
@@ -92,7 +92,7 @@ class Guard:
         if not listing.models:
             return listing
         is_first = not self._entries
-        self._entries = _read_entries(listing)
+        self._entries = read_entries(listing)
         if is_first:
             self._swaps_models = any(map(_load_state, self._entries.values()))
             if not self._owners <= _SAFE_OWNERS:
@@ -109,11 +109,11 @@ class Guard:
         for api in (Api.MODEL_INFO, Api.OLD_MODEL_INFO):
             reply = await fetch(Call(api))
             has_info_path |= reply.status != 404
-            if isinstance(_read_body(reply).get("is_generation"), bool):
-                self._info = _read_body(reply)
+            if isinstance(read_body(reply).get("is_generation"), bool):
+                self._info = read_body(reply)
                 break
         is_router = _SGLANG_ROUTER_OWNER in self._owners and has_info_path
-        self._is_sglang = bool(self._info) or _SGLANG_OWNER in self._owners or is_router
+        self._is_sglang = bool(self._info) or SGLANG_OWNER in self._owners or is_router
         if not self._is_sglang and not self._swaps_models:
             is_named = bool(self._owners & _SWAPPING_OWNERS)
             self._swaps_models = is_named or await self._loaded_models(fetch) is not None
@@ -147,11 +147,11 @@ class Guard:
     async def _loaded_models(self, fetch: Fetch) -> dict[str, Object] | None:
         """Return the models that take up memory, by name; None if the engine does not say."""
         if any(map(_load_state, self._entries.values())):
-            entries = _read_entries(await fetch(Call(Api.MODELS)))
+            entries = read_entries(await fetch(Call(Api.MODELS)))
             loaded = [entry for entry in entries.values() if _load_state(entry) != "unloaded"]
             aliases = {text(name): entry for entry in loaded for name in sequence(entry.get("aliases"))}
             return aliases | {text(entry["id"]): entry for entry in loaded} if entries else None
-        running = _read_body(await fetch(Call(Api.LOADED_MODELS))).get("models")
+        running = read_body(await fetch(Call(Api.LOADED_MODELS))).get("models")
         if not isinstance(running, list):
             return None
         return {text(at(entry, "name")) or text(at(entry, "model")): mapping(entry) for entry in running}
@@ -202,14 +202,14 @@ class Guard:
         return f"{parent.replace(':', '')}:{model}"
 
 
-def _read_report(model: str, entry: Object) -> _ModelReport:
+def _read_report(model: str, entry: Object) -> ModelReport:
     lengths = (at(entry, *place) for place in _CONTEXT_PLACES)
     context = next((length for length in lengths if isinstance(length, int) and 0 < length <= 10**9), 0)
     size = entry.get("size")
     on_gpu = entry.get("size_vram")
     if isinstance(size, int) and isinstance(on_gpu, int) and size and 0 <= on_gpu <= size:
-        return _ModelReport(fingerprint(model), context, 100 * on_gpu // size)
-    return _ModelReport(fingerprint(model), context)
+        return ModelReport(fingerprint(model), context, 100 * on_gpu // size)
+    return ModelReport(fingerprint(model), context)
 
 
 def _apis_from_info(info: Object) -> frozenset[Api]:
@@ -231,13 +231,13 @@ def _load_state(entry: Json) -> str:
     return text(at(entry, "status", "value"))
 
 
-def _read_entries(listing: Reply) -> dict[str, Object]:
-    entries = map(mapping, sequence(_read_body(listing).get("data")))
+def read_entries(listing: Reply) -> dict[str, Object]:
+    entries = map(mapping, sequence(read_body(listing).get("data")))
     return {name: entry for entry in entries if (name := text(entry.get("id")))}
 
 
-def _read_body(reply: Reply) -> Object:
-    return dict(mapping(_parse_json(reply.content))) if reply.status == 200 else {}
+def read_body(reply: Reply) -> Object:
+    return dict(mapping(parse_json(reply.content))) if reply.status == 200 else {}
 
 
 def _withhold(reason: Withheld) -> Reply:

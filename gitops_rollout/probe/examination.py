@@ -19,13 +19,13 @@ from gitops_rollout.probe.conversation import (
     Judgement,
     Outcome,
     Stopped,
-    _conclude,
-    _describe_garbage,
-    _rejects_api,
+    conclude_probe,
+    describe_garbage,
+    rejects_api,
 )
 from gitops_rollout.probe.extra_models import ExtraModels, choose_compared
 from gitops_rollout.probe.form_comparison import FormComparer
-from gitops_rollout.probe.reading import _LONG_PROMPTS, Reader, _choose_limit
+from gitops_rollout.probe.reading import LONG_PROMPTS, Reader, choose_limit
 from gitops_rollout.probe.replies import Pair, Withheld, excerpt
 from gitops_rollout.probe.sampling import SAMPLING_REQUEST, has_lost_sampling
 from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
@@ -153,10 +153,10 @@ class Examination:
                     return found
             elif judgement.outcome is not Outcome.BOTH_FAIL:
                 is_dead = judgement.never_served and not self.answered
-                return replace(_conclude(self.probe, judgement), fails_most_requests=is_dead)
-            elif not all(map(_rejects_api, judgement.pair)):
+                return replace(conclude_probe(self.probe, judgement), fails_most_requests=is_dead)
+            elif not all(map(rejects_api, judgement.pair)):
                 remedy = "fix the engine, or list the model under ignoredModels"
-                self.undecided.append(_conclude(self.probe, judgement, remedy))
+                self.undecided.append(conclude_probe(self.probe, judgement, remedy))
         return None
 
     def _ask_own_requests(self, default_model: str) -> Finding | None:
@@ -168,16 +168,16 @@ class Examination:
                 continue  # this pod has clients; the candidate gets the request while it has none
             if judgement.outcome is Outcome.BOTH_FAIL:
                 remedy = f"correct it in ProbeRequests {self.probe.requests_name}"
-                self.undecided.append(_conclude(self.probe, judgement, remedy))
+                self.undecided.append(conclude_probe(self.probe, judgement, remedy))
             elif judgement.outcome is not Outcome.PASSED:
-                return _conclude(self.probe, judgement)
+                return conclude_probe(self.probe, judgement)
         return None
 
     def _read_answers(self) -> Finding | None:
         """Read answers for as long as there is time. The first model that generates gets the long prompt."""
         answered = self.answered
         first = next((model for model in answered if answered[model].api.generates), "")
-        suspects_first = sorted(answered, key=lambda model: not _describe_garbage(answered[model].pair))
+        suspects_first = sorted(answered, key=lambda model: not describe_garbage(answered[model].pair))
         for index, model in enumerate(suspects_first):
             try:
                 if found := self._read_model(model, with_long_prompt=model == first):
@@ -194,7 +194,7 @@ class Examination:
 
     def _read_model(self, model: str, *, with_long_prompt: bool) -> Finding | None:
         served = self.answered[model]
-        self.needs_overtime = bool(_describe_garbage(served.pair))
+        self.needs_overtime = bool(describe_garbage(served.pair))
         if not served.api.generates:
             return self._compare_vectors(model, served.api)
         self.begin(Stage.QUESTIONS)
@@ -239,7 +239,7 @@ class Examination:
             notes = self.reader.warnings if is_known else self.reader.changes
             notes.append(f"{padding} tokens fit only stable's context")
         self.longest_prompt = max(self.longest_prompt, self.reader.padding)
-        limit = _choose_limit(self.probe, served.api, served.pair)
+        limit = choose_limit(self.probe, served.api, served.pair)
         return self.context.compare_prompts(model, served.api, self.reader.padding, limit)
 
     def _compare_vectors(self, model: str, api: Api) -> Finding | None:
@@ -257,7 +257,7 @@ class Examination:
     def _pass(self) -> Finding:
         self.needs_overtime = True
         # Both revisions must get the very same text here, so a shared cache would hide their difference.
-        is_long = self.longest_prompt > min(_LONG_PROMPTS)
+        is_long = self.longest_prompt > min(LONG_PROMPTS)
         self.comparer.with_long_prompts = is_long and not self.conversation.circumstances.shares_cache
         if self.conversation.circumstances.is_repeated:
             return self._describe_reading()

@@ -17,11 +17,11 @@ from gitops_rollout.probe.conversation import (
     Conversation,
     Judgement,
     Outcome,
-    _built_in_requests,
-    _conclude,
-    _rejects_api,
-    _without_varying_text,
+    built_in_requests,
+    conclude_probe,
     describe_problem,
+    rejects_api,
+    without_varying_text,
 )
 from gitops_rollout.probe.reading import Reader
 from gitops_rollout.probe.remedies import advise_setting
@@ -122,10 +122,10 @@ class ExtraModels:
         judgement = _ask_alone(alone, model)
         reply = judgement.pair.candidate
         if judgement.outcome is Outcome.UNREACHABLE or reply.status in (401, 403, 429):
-            return _conclude(self.conversation.probe, judgement, self._advise(model))
+            return conclude_probe(self.conversation.probe, judgement, self._advise(model))
         if judgement.outcome is Outcome.PASSED:
             fault = _read(alone, model, judgement)
-        elif _rejects_api(reply):
+        elif rejects_api(reply):
             self.obstacles[model] = "of an unknown kind"
             return None if model in self.added else self._ask_stable(model, None)
         else:
@@ -147,7 +147,7 @@ class ExtraModels:
         both = replace(self.conversation, send=self._send)
         judgement = both.ask_model(model)
         if judgement.outcome in (Outcome.FAILED, Outcome.UNREACHABLE):
-            return _conclude(self.conversation.probe, judgement)
+            return conclude_probe(self.conversation.probe, judgement)
         stable = judgement.pair.stable
         if stable.withheld or stable.is_stand_in or stable.ending is not Ending.COMPLETE:
             return fault and replace(fault, answer=Answer.UNKNOWN, is_broken=True)
@@ -176,13 +176,13 @@ class ExtraModels:
 def _ask_alone(alone: Conversation, model: str) -> Judgement:
     """Stop at the first server error, because Ollama still embeds with a model that fails to chat."""
     faults = []
-    for request in _built_in_requests(model):
+    for request in built_in_requests(model):
         judgement = alone.ask(request, model)._replace(api=request.api)
         reply = judgement.pair.candidate
         if judgement.outcome is not Outcome.BOTH_FAIL:
             return judgement
-        if not _rejects_api(reply):
-            problem = describe_problem(request, _without_varying_text(reply))
+        if not rejects_api(reply):
+            problem = describe_problem(request, without_varying_text(reply))
             faults.append(judgement._replace(reason=f"{request.name}: the candidate {problem}"))
             if _CANNOT_GENERATE not in reply.error and not _VECTOR_NAME.search(model):
                 break

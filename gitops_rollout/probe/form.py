@@ -10,7 +10,7 @@ from gitops_rollout.api.policy.probe import AnswerChange, Api, ProbeRequest
 from gitops_rollout.probe.grading import Grade, find_garbage, grade_answer
 from gitops_rollout.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.probe.questions import QUESTIONS, Question
-from gitops_rollout.probe.replies import Ending, Reply, _parse_json
+from gitops_rollout.probe.replies import Ending, Reply, parse_json
 
 
 class Mark(StrEnum):
@@ -113,7 +113,7 @@ _TOOL_PROMPTS = (
     "Use the tool to get the weather in {}.",
 )
 _CITIES = ("Oslo", "Madrid", "Cairo", "Sydney", "Toronto", "Lima", "Vienna")
-_AMPLE_FOR_TEXT = 256
+AMPLE_FOR_TEXT = 256
 _AMPLE_FOR_REASONING = 1024
 EXCEEDS_CONTEXT = re.compile(
     r"context (length|size|window)|max_(new_|completion_)?tokens|too (long|large)", re.I
@@ -148,7 +148,7 @@ def describe_form(case: Case, number: int, reply: Reply, max_tokens: int) -> For
 def _mark_ending(reply: Reply, max_tokens: int) -> Iterator[str]:
     if reply.is_cut_off:
         is_answering = reply.content.strip() and not has_reasoning(reply.content)
-        if max_tokens >= (_AMPLE_FOR_TEXT if is_answering else _AMPLE_FOR_REASONING):
+        if max_tokens >= (AMPLE_FOR_TEXT if is_answering else _AMPLE_FOR_REASONING):
             yield Mark.ENDLESS
         return
     yield Mark.ENDED
@@ -194,7 +194,7 @@ def _mark_result(case: Case, number: int, reply: Reply, max_tokens: int) -> Iter
     if case.feature is AnswerChange.NO_TOOLS:
         raw = next((arguments for name, arguments in reply.tool_calls if name == _TOOL), "")
         key = "city"
-    if isinstance(value := _parse_json(raw), dict):
+    if isinstance(value := parse_json(raw), dict):
         yield Mark.STRUCTURED
         if value.keys() == {key} and text(value[key]):
             yield Mark.VALID

@@ -11,11 +11,11 @@ from typing import NamedTuple, Protocol
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import AnswerChange, Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.form import _AMPLE_FOR_TEXT, CASES, TOKEN_PREFIX, Case, Form, Mark, describe_form
-from gitops_rollout.probe.grading import _ENOUGH_TOKENS
+from gitops_rollout.probe.form import AMPLE_FOR_TEXT, CASES, TOKEN_PREFIX, Case, Form, Mark, describe_form
+from gitops_rollout.probe.grading import ENOUGH_TOKENS
 from gitops_rollout.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.probe.questions import QUESTIONS
-from gitops_rollout.probe.reading import _MIN_TOKENS, _build_body, _choose_limit
+from gitops_rollout.probe.reading import MIN_TOKENS, build_body, choose_limit
 from gitops_rollout.probe.remedies import advise_declaration, advise_setting
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
 from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
@@ -229,7 +229,7 @@ class FormComparer:
             self.warnings.insert(0, f"not compared, until answerChanges is removed: {declared}")
         self._models += 1
         self._model = model
-        self._first_limit = self._max_tokens = _choose_limit(self.probe, Api.CHAT, served)
+        self._first_limit = self._max_tokens = choose_limit(self.probe, Api.CHAT, served)
         self._may_raise = True
         self._plain_tokens = self._own_plain_tokens = 0
         self._is_tool_unseen = False
@@ -279,7 +279,7 @@ class FormComparer:
         if not answers.candidate[0].isdisjoint((Mark.SERVED, Mark.REFUSED, Mark.NO_ROOM)):
             return False
         # Only a short stream is known to work. Another kind of request may never have, or may take too long.
-        body = _build_body(Api.CHAT, QUESTIONS[0].chat, _MIN_TOKENS)
+        body = build_body(Api.CHAT, QUESTIONS[0].chat, MIN_TOKENS)
         pair = self.ask(ProbeRequest("sign of life", Api.CHAT), self._model, body, 0, spares_stable=True)
         return bool(describe_fault(pair.candidate, Expectation()))
 
@@ -422,8 +422,8 @@ class FormComparer:
         elif Mark.SERVED in old & new and Mark.ENDED not in old | new:
             self._max_tokens = min(limit, self._first_limit)  # more tokens only cost time
             is_reasoning = not (old | new).isdisjoint((Mark.REASONS, Mark.LEAKS_REASONING))
-            if self._max_tokens < _AMPLE_FOR_TEXT and not is_reasoning:  # too few to prove `noStop` anyway
-                self._max_tokens = min(self._max_tokens, _ENOUGH_TOKENS)
+            if self._max_tokens < AMPLE_FOR_TEXT and not is_reasoning:  # too few to prove `noStop` anyway
+                self._max_tokens = min(self._max_tokens, ENOUGH_TOKENS)
 
     def conclude(self) -> Finding | None:
         """Return the failure that the answers have proven so far."""

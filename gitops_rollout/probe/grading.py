@@ -33,7 +33,7 @@ SOUND = frozenset({Grade.RIGHT, Grade.UNFINISHED, Grade.WRONG})
 _MAX_CHARACTERS = 4000
 _SHORT_UNIT = 16
 """The characters of a token, or of a few."""
-_ENOUGH_TOKENS = 64
+ENOUGH_TOKENS = 64
 """The tokens within which even a wordy model gets to the point."""
 TOO_LONG = re.compile(r"context|length|too (long|large)|tokens", re.I)
 _THINK_TAG = re.compile(r"[<\[◁]/?(?:\w{1,9}:)?think(?:ing)?[>\]▷]", re.I)
@@ -101,7 +101,7 @@ def _grade_text(reply: Reply, question: Question, max_tokens: int) -> Grade:
     if right.search(content) or (right.search(reasoning) and reply.is_cut_off):
         return Grade.RIGHT
     is_on_topic = _PREAMBLE.match(content) or _words(question.chat)[-1] in _words(content)
-    needs_more = reasoning or _THINKS_ALOUD.match(content) or (is_on_topic and max_tokens < _ENOUGH_TOKENS)
+    needs_more = reasoning or _THINKS_ALOUD.match(content) or (is_on_topic and max_tokens < ENOUGH_TOKENS)
     return Grade.UNFINISHED if reply.is_cut_off and (needs_more or not content) else Grade.WRONG
 
 

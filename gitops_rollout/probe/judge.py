@@ -14,13 +14,13 @@ from gitops_rollout.probe.conversation import (
     Outcome,
     Send,
     Stopped,
-    _conclude,
-    _describe_loss,
-    _lost_models,
+    conclude_probe,
+    describe_loss,
     describe_problem,
     is_ignored,
     is_sound,
     judge_request,
+    lost_models,
 )
 from gitops_rollout.probe.examination import Examination, summarize_models
 from gitops_rollout.probe.load_requests import SendBatch, add_load_test
@@ -91,7 +91,7 @@ def _probe(
     stable, candidate = listing.pair
     if listing.outcome is Outcome.FAILED and candidate.models and not lists_only:
         lost = conversation.try_lost_names(listing.pair)
-        reason = f"the list of models: the candidate {_describe_loss(probe, lost, listing.pair)}"
+        reason = f"the list of models: the candidate {describe_loss(probe, lost, listing.pair)}"
         listing = (
             Judgement(Outcome.FAILED, listing.pair, reason)
             if lost
@@ -100,7 +100,7 @@ def _probe(
     if may_be_loading and listing.outcome is Outcome.FAILED and _looks_unloaded(candidate):
         return Finding(Answer.UNKNOWN, f"{listing.reason}; it may still be loading. Add a readinessProbe")
     if listing.outcome is not Outcome.PASSED:
-        finding = _conclude(probe, listing, choose_remedies(probe).no_list)
+        finding = conclude_probe(probe, listing, choose_remedies(probe).no_list)
         return replace(finding, fails_most_requests=listing.never_served)
     # A stable without models is broken, and must not keep its fix from being tested.
     models = conversation.required_models(stable if stable.models else candidate)
@@ -110,7 +110,7 @@ def _probe(
         return Finding(Answer.YES, summarize_models(models, (), 0, {}))
     if not stable.models:
         conversation = replace(conversation, send=lambda old, new: send(replace(old, is_skipped=True), new))
-    unlisted = _lost_models(probe, listing.pair)
+    unlisted = lost_models(probe, listing.pair)
     known = {*models, *map(conversation.new_name, models)}
     if unlisted and len(candidate.base_models) == 1:  # it answers under stable's name
         known.update(candidate.base_models)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.failure_odds import has_odds
 from gitops_rollout.api.policy.probe import ProbeRequest
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.probe.conversation import _BUILT_IN, Call, Conversation, Judgement, _build_body
+from gitops_rollout.probe.conversation import BUILT_IN, Call, Conversation, Judgement, build_body
 from gitops_rollout.probe.replies import Ending, Reply, describe_fault
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.load_test_record import LoadTest
@@ -38,7 +38,7 @@ def add_load_test(
         return replace(passed, description=f"{passed.description}; no load test: {obstacle}")
     model = min(answered, key=lambda name: not answered[name].api.generates)
     api = answered[model].api
-    body = json.dumps({**dict(_BUILT_IN)[api], "model": conversation.new_name(model)})
+    body = json.dumps({**dict(BUILT_IN)[api], "model": conversation.new_name(model)})
 
     def send_translated(calls: Sequence[Call]) -> Sequence[Reply]:
         return send([replace(call, body=conversation.translate(call.body or {}, model)) for call in calls])
@@ -104,9 +104,7 @@ class _Load:
     def next_batch(self) -> list[Call]:
         first = self.requests
         size = min(self.size, _REQUESTS - first % _REQUESTS)
-        return [
-            Call(self.request.api, _build_body(self.request, str(first + index))) for index in range(size)
-        ]
+        return [Call(self.request.api, build_body(self.request, str(first + index))) for index in range(size)]
 
     def add(self, replies: Sequence[Reply]) -> None:
         slowest = max(

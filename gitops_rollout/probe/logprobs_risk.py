@@ -3,8 +3,8 @@
 import re
 
 from gitops_rollout.api.json_values import Object, text
-from gitops_rollout.api.metrics.engines import _containers
-from gitops_rollout.kinds.revision.command_lines import _read_server
+from gitops_rollout.api.metrics.engines import find_containers
+from gitops_rollout.kinds.revision.command_lines import read_server
 
 _RISKS = (
     (
@@ -17,8 +17,8 @@ _RISKS = (
 
 
 def find_logprobs_risk(*spec_texts: Object) -> str:
-    for container in _containers([*spec_texts]):
-        server = _read_server(container)
+    for container in find_containers([*spec_texts]):
+        server = read_server(container)
         variables = (f"_{name}={value}" for name, value in server.variables.items())
         line = " ".join((text(container.get("image")), *server.words, *variables))
         for pattern, risk in _RISKS:

@@ -17,7 +17,7 @@ from gitops_rollout.probe.targets import Target
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from gitops_rollout.rollout.state.stable_answers import StableAnswers
 
-_OUT_OF_TIME = Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
+OUT_OF_TIME = Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
 _ONLY_PROXY = Finding(
     Answer.YES,
     "no model was tested: its proxy asks for a login, and the engine takes no other connection. "
@@ -39,12 +39,12 @@ def record_stable(
         result = run_probe(
             probe,
             recorder.send,
-            nonce=_draw_nonce(),
+            nonce=draw_nonce(),
             lists_only=not target.answers_alone,
             circumstances=circumstances,
         )
     except Stopped:
-        result = _OUT_OF_TIME
+        result = OUT_OF_TIME
     except RateLimited as error:
         result = Finding(Answer.UNKNOWN, str(error))
     if result.answer is Answer.YES or recorder.is_stable_broken:
@@ -74,7 +74,7 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
             circumstances=circumstances,
         )
     except Stopped:
-        result = _OUT_OF_TIME
+        result = OUT_OF_TIME
     except RateLimited as error:
         result = Finding(Answer.UNKNOWN, str(error))
     alone = "" if client.stable or answers else " (stable has no Ready pod, so only the candidate was called)"
@@ -114,7 +114,7 @@ def _ask_questions(  # noqa: PLR0913  # half are keywords
     return run_probe(
         probe,
         send,
-        nonce=_draw_nonce(),
+        nonce=draw_nonce(),
         may_be_loading=may_be_loading,
         lists_only=lists_only,
         send_batch=client.send_batch,
@@ -157,5 +157,5 @@ def _at_port(target: Target, port: int) -> Target:
     return replace(target, port=port, tls=target.tls if port == target.port else None)
 
 
-def _draw_nonce() -> str:
+def draw_nonce() -> str:
     return f"{secrets.randbelow(10**8):08}"

@@ -364,10 +364,10 @@ def _find_tls(entries: Iterable[ProbeTls], workload: WorkloadKey) -> Tls | None:
     """Load the workload's own entry, or else its namespace's. Raises CredentialsRefused."""
     by_workload = {entry.workload: entry for entry in entries if entry.namespace == workload.namespace}
     entry = by_workload.get(workload.name) or by_workload.get("")
-    return _load_probe_tls(entry) if entry else None
+    return load_probe_tls(entry) if entry else None
 
 
-def _load_probe_tls(entry: ProbeTls) -> Tls:
+def load_probe_tls(entry: ProbeTls) -> Tls:
     """A certificate rarely names a pod's address, so a name is checked only if the settings have one."""
     try:
         return load_tls(entry.ca_file, entry.server_name, checks_name=bool(entry.server_name))

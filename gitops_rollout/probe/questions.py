@@ -40,8 +40,8 @@ _FACTS = (
     "The dog is called Biscuit. The ship sails to Lisbon. The cook grows tulips. The flag is purple. "
     "The captain plays the violin."
 )
-_RECALL = "recall"
-_RECALL_QUESTIONS = (
+RECALL_TOPIC = "recall"
+RECALL_QUESTIONS = (
     Question("What is the dog called?", "The dog is called", "biscuit"),
     Question("Where does the ship sail to?", "The ship sails to", "lisbo[na]"),
     Question("What does the cook grow?", "The cook grows", "tulips?"),

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.grading import _ENOUGH_TOKENS, GARBAGE, SOUND, TOO_LONG, Grade, grade_answer
+from gitops_rollout.probe.grading import ENOUGH_TOKENS, GARBAGE, SOUND, TOO_LONG, Grade, grade_answer
 from gitops_rollout.probe.questions import QUESTIONS, long_text
 from gitops_rollout.probe.remedies import choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
@@ -34,12 +34,12 @@ _STANDARDS = (
     (frozenset({Grade.RIGHT}), frozenset({Grade.RIGHT, Grade.UNFINISHED})),
 )
 """The grades that are good for stable and for the candidate. Each standard is applied by itself."""
-_LONG_PROMPTS = (3000, 1200, 300)
+LONG_PROMPTS = (3000, 1200, 300)
 """In tokens. The next is tried if one does not fit a revision's context or the timeout."""
 _MAX_STALL_SECONDS = 10
 """How long a prompt may occupy stable. A server with one slot answers no client meanwhile."""
 _QUESTION_TOKENS = 30
-_MIN_TOKENS = 16
+MIN_TOKENS = 16
 _MAX_TOKENS = {Api.CHAT: 256, Api.COMPLETIONS: 64}
 _ANSWER_SECONDS = 15
 """A model that never stops takes this long for every answer, so it must not grow with the timeout."""
@@ -91,7 +91,7 @@ class Reader:
         self._first_tokens.clear()
         self.padding = 0
         self._has_only_garbage = False
-        found = self._read_text(model, api, (0,), _choose_limit(self.probe, api, served))
+        found = self._read_text(model, api, (0,), choose_limit(self.probe, api, served))
         return found or (self.read_long(model, api, served) if with_long_prompt else None)
 
     def read_long(self, model: str, api: Api, served: Pair) -> Finding | None:
@@ -99,7 +99,7 @@ class Reader:
         if self._has_only_garbage:
             return None
         return self._read_text(
-            model, api, self._choose_paddings(model, api), _choose_limit(self.probe, api, served)
+            model, api, self._choose_paddings(model, api), choose_limit(self.probe, api, served)
         )
 
     def add_vectors(self, vectors: VectorComparer) -> None:
@@ -116,19 +116,19 @@ class Reader:
 
     def _choose_paddings(self, model: str, api: Api) -> Sequence[int]:
         """Return the lengths of the long prompt that stable can read without stalling its clients."""
-        longest, *_, shortest = _LONG_PROMPTS
+        longest, *_, shortest = LONG_PROMPTS
         if self.max_padding:
-            return [size for size in _LONG_PROMPTS if size <= self.max_padding] or [shortest]
+            return [size for size in LONG_PROMPTS if size <= self.max_padding] or [shortest]
         baseline = min(self._first_tokens, default=0)
         # A person may repeat the command, and the questions then come from the server's cache.
         if baseline * longest / _QUESTION_TOKENS <= _MAX_STALL_SECONDS and not self.probe.is_standalone:
-            return _LONG_PROMPTS
+            return LONG_PROMPTS
         # The cause may also be a queue or the network, which do not grow with the prompt. So try a short one.
-        body = _build_body(api, long_text(shortest, self.nonce) + QUESTIONS[0].prompt(api), _MIN_TOKENS)
+        body = build_body(api, long_text(shortest, self.nonce) + QUESTIONS[0].prompt(api), MIN_TOKENS)
         trial = self.ask(ProbeRequest("trial", api, padding=shortest), model, body, None).stable
         seconds = self.probe.timeout if trial.ending is Ending.TIMED_OUT else trial.first_token
         per_token = (seconds - baseline) / shortest
-        paddings = [size for size in _LONG_PROMPTS if size * per_token <= _MAX_STALL_SECONDS] or [shortest]
+        paddings = [size for size in LONG_PROMPTS if size * per_token <= _MAX_STALL_SECONDS] or [shortest]
         if longest not in paddings:
             server = "the server" if trial.is_stand_in else "stable"
             self.warnings.append(f"{server} reads prompts slowly, so none had over {paddings[0]} tokens")
@@ -180,7 +180,7 @@ class Reader:
         is_alone = True
         for number, question in enumerate(QUESTIONS):
             prompt = question.prompt(request.api)
-            pair = self.ask(request, model, _build_body(request.api, story + prompt, limit), number)
+            pair = self.ask(request, model, build_body(request.api, story + prompt, limit), number)
             has_clients = self.probe.is_standalone or not (
                 pair.stable.is_stand_in or pair.stable.is_for_record
             )
@@ -224,13 +224,13 @@ class Reader:
         self.samples = [*self.samples, *samples][:_MAX_SAMPLES]
 
 
-def _choose_limit(probe: Probe, api: Api, served: Pair) -> int:
+def choose_limit(probe: Probe, api: Api, served: Pair) -> int:
     """Return the tokens that an answer may have, so that it takes at most half of the timeout."""
     complete = (reply for reply in served if reply.ending is Ending.COMPLETE)
     per_token = max([1e-3, *(reply.seconds / max(1, reply.tokens) for reply in complete)])
     affordable = int(probe.timeout / 2 / per_token)
-    useful = max(_ENOUGH_TOKENS, int(_ANSWER_SECONDS / per_token))
-    return max(_MIN_TOKENS, min(_MAX_TOKENS[api], affordable, useful))
+    useful = max(ENOUGH_TOKENS, int(_ANSWER_SECONDS / per_token))
+    return max(MIN_TOKENS, min(_MAX_TOKENS[api], affordable, useful))
 
 
 def _find_failures(graded: Sequence[_Graded], further: int = 0) -> list[_Graded]:
@@ -261,7 +261,7 @@ def _only_garbage(graded: Sequence[_Graded]) -> list[_Graded]:
     return []
 
 
-def _build_body(api: Api, prompt: str, max_tokens: int) -> Object:
+def build_body(api: Api, prompt: str, max_tokens: int) -> Object:
     body: Object = {"temperature": 0, "max_tokens": max_tokens, "stream": True}
     if api is Api.CHAT:
         return {**body, "messages": [{"role": "user", "content": prompt}]}

@@ -14,7 +14,7 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.probe.client_defaults import DEFAULTS_REQUEST, describe_defaults
-from gitops_rollout.probe.conversation import _built_in_requests
+from gitops_rollout.probe.conversation import built_in_requests
 from gitops_rollout.probe.dialect import read_token_limit
 from gitops_rollout.probe.distance import REFUSED, ScoredAnswer, decode_answers, encode_answers, encode_texts
 from gitops_rollout.probe.form import Mark, describe_form, find_case
@@ -28,16 +28,16 @@ from gitops_rollout.probe.judge import (
     is_ignored,
     is_sound,
 )
-from gitops_rollout.probe.questions import _RECALL, _RECALL_QUESTIONS, QUESTIONS
+from gitops_rollout.probe.questions import QUESTIONS, RECALL_QUESTIONS, RECALL_TOPIC
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault
 from gitops_rollout.probe.sampling import SAMPLING_REQUEST, identify_text
 from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
 from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt
 from gitops_rollout.rollout.state.stable_answers import (
+    ModelReport,
     RecordedReading,
     RecordedReply,
     StableAnswers,
-    _ModelReport,
     fingerprint,
 )
 
@@ -54,7 +54,7 @@ class Recorder:
     call_stable: Send
     _replies: dict[str, tuple[ProbeRequest, Reply]] = field(default_factory=dict)
     _readings: dict[str, RecordedReading] = field(default_factory=dict)
-    _reports: dict[str, _ModelReport] = field(default_factory=dict)
+    _reports: dict[str, ModelReport] = field(default_factory=dict)
     _refused_fields: dict[str, set[str]] = field(default_factory=dict, init=False)
 
     def send(self, call: Call, same_call: Call) -> Pair:
@@ -95,7 +95,7 @@ class Recorder:
             form = " ".join(sorted(describe_form(case, call.question, reply, max_tokens)))
             reading = replace(reading, millis=millis, forms=(*reading.forms, form))
         elif call.question is not None:
-            questions = _RECALL_QUESTIONS if call.request and call.request.name == _RECALL else QUESTIONS
+            questions = RECALL_QUESTIONS if call.request and call.request.name == RECALL_TOPIC else QUESTIONS
             grade = grade_answer(reply, questions[call.question], max_tokens)
             reading = replace(reading, millis=millis, grades=(*reading.grades, grade.value))
             sampled = sum(any(other.samples) for other in self._readings.values())
@@ -145,7 +145,7 @@ def replay_stable(answers: StableAnswers, call_candidate: Send) -> Send:
     readings = {reading.request: reading for reading in answers.readings}
 
     def was_not_called(model: str) -> bool:
-        first = next(_built_in_requests(model))
+        first = next(built_in_requests(model))
         return _identify(Call(first.api, {"model": model}, first)) not in by_request
 
     def send(stable_call: Call, candidate_call: Call) -> Pair:

@@ -13,7 +13,7 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.probe.dialect import find_refused_field
 from gitops_rollout.probe.distance import ScoredAnswer, read_answer
 from gitops_rollout.probe.vectors import read_embeddings, read_scores
-from gitops_rollout.rollout.state.stable_answers import Vectors, _ModelReport, fingerprint
+from gitops_rollout.rollout.state.stable_answers import ModelReport, Vectors, fingerprint
 
 
 class Ending(Enum):
@@ -101,7 +101,7 @@ class Reply:
     """The prompt, completion and total tokens that it reports."""
     has_call_id: bool = False
     recorded_form: str = ""
-    reports: tuple[_ModelReport, ...] = ()
+    reports: tuple[ModelReport, ...] = ()
     logprobs: ScoredAnswer | None = None
     pieces: int = 0
     """The number of times at which some of its text arrived."""
@@ -120,9 +120,9 @@ class Reply:
         """Return `answer` if it has log-probabilities."""
         return self.answer if self.logprobs else None
 
-    def report_on(self, model: str) -> _ModelReport:
+    def report_on(self, model: str) -> ModelReport:
         name = fingerprint(model)
-        return next((report for report in self.reports if report.model == name), _ModelReport(name))
+        return next((report for report in self.reports if report.model == name), ModelReport(name))
 
     @property
     def sample(self) -> str:
@@ -143,13 +143,13 @@ class Pair(NamedTuple):
 def parse_reply(api: Api, status: int, lines: Sequence[tuple[float, str]], seconds: float) -> Reply:
     """Interpret a complete response. Each line of its body comes with the time of its arrival."""
     body = "\n".join(line for _, line in lines)
-    reply, document = Reply(status=status, seconds=seconds, content=body), _parse_json(body)
+    reply, document = Reply(status=status, seconds=seconds, content=body), parse_json(body)
     if status != 200:
         error = _error_message(document) or excerpt(body)
         return replace(reply, error=error, refused_field=find_refused_field(status, error))
     if api.generates:
         data = [(time, line[5:].strip()) for time, line in lines if line.startswith("data:")]
-        events = [(time, mapping(_parse_json(event))) for time, event in data]
+        events = [(time, mapping(parse_json(event))) for time, event in data]
         is_done = any(event == "[DONE]" for _, event in data)
         reply = replace(reply, logprobs=read_answer([event for _, event in events] or [document], ""))
         return _parse_generation(reply, events or [(0, mapping(document))], is_done=is_done)
@@ -242,9 +242,9 @@ def describe_miss(reply: Reply, api: Api, expect: Expectation) -> str:
     searched = " ".join((reply.content, *(" ".join(call) for call in reply.tool_calls)))
     if expect.contains.casefold() not in searched.casefold():
         return f"answers without {excerpt(expect.contains)!r}"
-    if expect.is_json and _parse_json(reply.content) is None:
+    if expect.is_json and parse_json(reply.content) is None:
         return "answers with invalid JSON"
-    called = (name for name, arguments in reply.tool_calls if isinstance(_parse_json(arguments), dict))
+    called = (name for name, arguments in reply.tool_calls if isinstance(parse_json(arguments), dict))
     if expect.tool_call and expect.tool_call not in called:
         return f"makes no valid call of {excerpt(expect.tool_call)}"
     return ""
@@ -269,7 +269,7 @@ def _error_message(document: Json) -> str:
     return excerpt(next(filter(None, (text(at(document, *place)) for place in places)), ""))
 
 
-def _parse_json(raw: str) -> Json:
+def parse_json(raw: str) -> Json:
     try:
         value: Json = json.loads(raw)
     except (ValueError, RecursionError):

@@ -12,7 +12,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
 from gitops_rollout.errors import PushRejected, Refused
 from gitops_rollout.gates.branches import GateOwner, gates_of_output
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.render.object_files import is_numbered
 from gitops_rollout.ports import Repository, Trees
@@ -77,7 +77,7 @@ def find_earlier_outputs(snapshot: Snapshot, source: Trees) -> Iterator[tuple[Wo
             yield key, f"it may run from the export {entry.path}. {exported}"
     for key, kind in snapshot.workload_kinds.items():
         if kind.is_revision_name(key.name):
-            original = by_folder.get((key.namespace, _workload_stem(key.name) or ""), key)
+            original = by_folder.get((key.namespace, workload_stem(key.name) or ""), key)
             yield original, f"{key.name} in the source has the name of an exported object. {exported}"
 
 

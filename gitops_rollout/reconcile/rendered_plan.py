@@ -15,7 +15,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.config_map_diff import compare_specs
-from gitops_rollout.kinds.own_counts import _separate_scaling
+from gitops_rollout.kinds.own_counts import separate_scaling
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.change_summary import ChangeSummary
 from gitops_rollout.output.commit_message import summarize_transition
@@ -216,7 +216,7 @@ def offered_impact(kind: Kind, key: WorkloadKey, plan: Plan) -> Impact | None:
     routers = graph.holds if graph is not None else ()
     impact = parallel_impact(kind, old, new, impact, routers, policy_towards(kind, plan.state, offered.id))
     if not strategy_traits(kind).object_per_revision:
-        impact = _separate_scaling(kind, old, new, impact)
+        impact = separate_scaling(kind, old, new, impact)
     # The correction below only applies where a partition divides one object's replicas by ordinal
     # (`rolls_back_by_template`), and each component rolls separately.
     if not strategy_traits(kind).rolls_back_by_template or not kind.by_component(controls):

@@ -25,7 +25,7 @@ from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers, SyncTools
 from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.worker_counts import has_no_workers
-from gitops_rollout.output.lineage import _parse_state
+from gitops_rollout.output.lineage import parse_state
 from gitops_rollout.output.listing import Output, read_workload_kind
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.published_state import (
@@ -47,7 +47,7 @@ from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.rollout.phases.waking import _has_fixed_workers
+from gitops_rollout.rollout.phases.waking import has_fixed_workers
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.rollout.state.model import FORMAT
@@ -135,8 +135,8 @@ class Snapshot:
             if kind is None or not has_no_workers(kind, spec.text, spec.controls):
                 continue
             raw = dict(self.output.files(key.namespace, key.name, (NAME,))).get(NAME)
-            state = _parse_state(key, raw) if raw else None
-            if state is not None and _has_fixed_workers(kind, state, spec.text):
+            state = parse_state(key, raw) if raw else None
+            if state is not None and has_fixed_workers(kind, state, spec.text):
                 return True
         return False
 

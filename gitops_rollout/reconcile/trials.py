@@ -12,7 +12,7 @@ from functools import cached_property
 
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.gates.text.rollback_notice import _describe_failure
+from gitops_rollout.gates.text.rollback_notice import describe_failure
 from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
@@ -247,7 +247,7 @@ def _judge_attempt(attempt: AttemptRecord, current: State, *, is_undone: bool) -
         has_failed = rejection.why == "failed"
         if not has_failed and (after or state).veto_of(attempt.revision) is not None:
             return Outcome(Result.SKIPPED)  # a person has lifted the veto
-        cause = single_line(_describe_failure(rejection) if has_failed else attempt.reason)
+        cause = single_line(describe_failure(rejection) if has_failed else attempt.reason)
         verb = "failed" if has_failed else "was aborted"
         return Outcome(Result.REJECTED, f"{verb} ({cause})" if cause else verb)
     # Before 0.6.0, a `rollback` during a rollout recorded no veto.

@@ -74,7 +74,7 @@ def command_result(report: Report, key: WorkloadKey, command: Command | None, ro
     return CommandResult(True, message, key=key, headline=f"{headline}{remark}.\n{outcome}")
 
 
-def _served_abort_result(key: WorkloadKey, command: Command, state: State) -> CommandResult:
+def served_abort_result(key: WorkloadKey, command: Command, state: State) -> CommandResult:
     """Describe a recorded abort that the service has begun. `state` is the result of its pass."""
     headline = f"{_HEADLINES[command.kind]} {workload_ref(key)}"
     outcome = _describe_outcome(WorkloadReport(key), state, command)

@@ -86,7 +86,7 @@ def _describe_awaited_fact(fact: Fact, state: State | None) -> str:
     return describe_awaited(fact.type, state)
 
 
-def _blames_check(rejected: Rejected, state: State) -> bool:
+def blames_check(rejected: Rejected, state: State) -> bool:
     """Return whether a rejection is recorded under the name of one of the policy's checks."""
     checks = (check for step in state.accepted.parsed_policy.steps for check in step.checks)
     return any(f"{rejected.said}: ".startswith(f"{check.name}: ") for check in checks)

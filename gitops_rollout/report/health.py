@@ -15,10 +15,10 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import STEP_ALL
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
-from gitops_rollout.gates.text.rollback_notice import _describe_failure
+from gitops_rollout.gates.text.rollback_notice import describe_failure
 from gitops_rollout.gates.text.step_phrases import describe_pod_update
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
-from gitops_rollout.report.conditions import _blames_check, describe_awaited
+from gitops_rollout.report.conditions import blames_check, describe_awaited
 from gitops_rollout.report.incidents import Downtime, ReturnCause, find_return_cause
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, Health, Reason
@@ -325,8 +325,8 @@ def _describe_shortfall(revisions: Sequence[RevisionRow]) -> str:
 
 
 def describe_rejection(rejected: Rejected, state: State | None = None) -> str:
-    cause = _describe_failure(rejected)
-    return f"failed check {cause}" if state is not None and _blames_check(rejected, state) else cause
+    cause = describe_failure(rejected)
+    return f"failed check {cause}" if state is not None and blames_check(rejected, state) else cause
 
 
 def format_span(span: timedelta) -> str:

@@ -14,11 +14,11 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.gates.text.external_checks_section import report_command
-from gitops_rollout.gates.text.rollback_notice import _describe_failure
+from gitops_rollout.gates.text.rollback_notice import describe_failure
 from gitops_rollout.kinds.registry import kind_named, workload_ref
 from gitops_rollout.report.conditions import (
     Condition,
-    _blames_check,
+    blames_check,
     describe_unproven,
     detailed_conditions,
     inspection_command,
@@ -27,7 +27,7 @@ from gitops_rollout.report.conditions import (
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import DISPLAYS, SERVICE, SPEC_OWNER, Display, Reason, Trait, Wait
 from gitops_rollout.report.room_wait import RoomStage, RoomWait, find_room_wait
-from gitops_rollout.rollout.phases.timing import _waking_deadline
+from gitops_rollout.rollout.phases.timing import waking_deadline
 from gitops_rollout.rollout.state.facts import FactType
 from gitops_rollout.rollout.state.gate import COMPLETE, DRAINED, REPLICAS, is_cleanup
 from gitops_rollout.rollout.state.model import State
@@ -338,7 +338,7 @@ def _message_for_reason(reason: Reason, report: WorkloadReport, state: State) ->
 def _describe_waking(report: WorkloadReport, state: State) -> str:
     """Return a message suffix that says when stable starts instead of a woken workload's new revision."""
     kind = kind_named(report.key.kind) if state.is_waking else None
-    deadline = kind and _waking_deadline(kind.under(state.strategy), state, report.gate)
+    deadline = kind and waking_deadline(kind.under(state.strategy), state, report.gate)
     return f"; nothing runs, so stable starts instead at {format_timestamp(deadline)}" if deadline else ""
 
 
@@ -370,8 +370,8 @@ def _why_failed(state: State) -> str:
     rejected = state.rejected
     if rejected is None:
         return ""
-    verb = "failed its check" if _blames_check(rejected, state) else "failed:"
-    return rejected.unhealthy or f"{verb} {_describe_failure(rejected)}"
+    verb = "failed its check" if blames_check(rejected, state) else "failed:"
+    return rejected.unhealthy or f"{verb} {describe_failure(rejected)}"
 
 
 def describe_candidate_extent(key: WorkloadKey, state: State) -> str:
@@ -392,7 +392,7 @@ def _has_replicas(key: WorkloadKey, state: State) -> bool:
     return any(kind.under(state.strategy).counts(controls).values())
 
 
-def _may_end_early(state: State | None) -> bool:
+def may_end_early(state: State | None) -> bool:
     if state is None or state.since.clearSeconds or state.since.idle:
         return False
     policy = state.accepted.parsed_policy
@@ -408,7 +408,7 @@ def _describe_wait(report: WorkloadReport, reason: Reason, options: str) -> Wait
     until = format_timestamp(report.gate_from) if report.gate_from else ""
     abort = f"gitops-rollout abort {target}"
     if isinstance(wait, Wait):
-        if reason == Reason.SOAKING and _may_end_early(report.state):
+        if reason == Reason.SOAKING and may_end_early(report.state):
             wait = wait._replace(what=f"{wait.what}, or once its checks have enough evidence")
         values = {
             "step": report.state.published.step if report.state else "",

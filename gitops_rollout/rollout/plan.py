@@ -233,7 +233,7 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     publication = adoption.choose_first_publication(inputs, spec)
     history = History((publication.revision,), claims=spec.claims)
     policy = inputs.desired.policy or BUILT_IN_POLICY
-    controls = replica_ownership._first_controls(
+    controls = replica_ownership.first_controls(
         inputs.kind, policy, publication.controls, inputs.live_workload
     )
     state = State(

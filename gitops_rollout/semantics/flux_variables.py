@@ -16,7 +16,7 @@ from gitops_rollout.semantics.budget import Budget
 
 OPEN_VARIABLES = "gitops-rollout.io/variables"
 SUBSTITUTE = "kustomize.toolkit.fluxcd.io/substitute"
-_AS_STRING = "${GITOPS_ROLLOUT_UNSET:=!!str }"
+AS_STRING = "${GITOPS_ROLLOUT_UNSET:=!!str }"
 """Makes the rest of a value a string. Flux drops quotes before it substitutes, but not this YAML tag."""
 _OPERATION = reduce(lambda inner, _: rf"(?:\$\{{{inner}\}}|(?!\$\{{)[^}}])*+", range(4), "")
 """It ends at a variable that is not closed, or else each of those would scan the rest of the text."""
@@ -78,7 +78,7 @@ def holds_only_variables(secret: Object) -> bool:
     """Return whether each value of a Secret is left to Flux, so that publishing it reveals nothing."""
     values = [*mapping(secret.get("data")).values(), *mapping(secret.get("stringData")).values()]
     return bool(list_open_variables(secret)) and all(
-        re.fullmatch(r"\$\{\w+\}", text(value).removeprefix(_AS_STRING).strip()) for value in values
+        re.fullmatch(r"\$\{\w+\}", text(value).removeprefix(AS_STRING).strip()) for value in values
     )
 
 

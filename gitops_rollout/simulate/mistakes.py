@@ -12,7 +12,7 @@ _BROKEN_FILE = {
     "other-team/settings.yaml": b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: [\n"
 }
 _STRAY_FILE = {"other-team/values.yaml": b"replicaCount: 2\nimage: {tag: latest}\n"}
-_ROLLOUT = "RevisionRollout"
+ROLLOUT_KIND = "RevisionRollout"
 
 
 class Mistake(StrEnum):
@@ -35,8 +35,8 @@ def with_mistake(
     """Return the files of a valid source after a mistake."""
     if not mistake.must_hold:
         return {**files, **(_STRAY_FILE if mistake is Mistake.STRAY_FILE else _BROKEN_FILE)}
-    kind = key.kind if mistake is Mistake.REFUSED_SPEC else _ROLLOUT
-    path, target, others = _find_document(files, kind, key, limits)
+    kind = key.kind if mistake is Mistake.REFUSED_SPEC else ROLLOUT_KIND
+    path, target, others = find_document(files, kind, key, limits)
     field = "suspended" if mistake in (Mistake.REFUSED_SPEC, Mistake.REFUSED_POLICY) else "suspend"
     changed: Json = with_at(target, ("spec", field), True)
     content = "---\n".join(emit(value) for value in (*others, mapping(changed)))
@@ -46,7 +46,7 @@ def with_mistake(
     return {**files, path: content.encode(), **beside}
 
 
-def _find_document(
+def find_document(
     files: Mapping[str, bytes], kind: str, key: WorkloadKey, limits: Limits
 ) -> tuple[str, Object, list[Object]]:
     """Return a file, the workload's document of a kind in it, and its other documents.
@@ -61,7 +61,7 @@ def _find_document(
                 return path, value, [other for other in values if other is not value]
     rollout: Object = {
         "apiVersion": "gitops-rollout.io/v1alpha1",
-        "kind": _ROLLOUT,
+        "kind": ROLLOUT_KIND,
         "metadata": {"name": key.name, "namespace": key.namespace},
         "spec": {"workload": f"{key.kind}/{key.name}"},
     }

@@ -7,7 +7,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.simulate.cluster.nodes import UNMATCHED_LABEL
-from gitops_rollout.simulate.mistakes import _ROLLOUT, _find_document
+from gitops_rollout.simulate.mistakes import ROLLOUT_KIND, find_document
 
 _FREEZE = b"apiVersion: gitops-rollout.io/v1alpha1\nkind: Freeze\nmetadata: {name: simulated}\nspec: {}\n"
 WINDOW_HOURS = 4
@@ -36,7 +36,7 @@ class SourceEdits:
             fields["windows"] = [{"cron": cron, "duration": f"{self.window_minutes}m", "tz": "UTC"}]
         if not fields:
             return files
-        path, rollout, others = _find_document(files, _ROLLOUT, key, limits)
+        path, rollout, others = find_document(files, ROLLOUT_KIND, key, limits)
         edited = mapping(with_at(rollout, ("spec",), mapping(rollout.get("spec")) | fields))
         return {**files, path: "---\n".join(map(emit, (*others, edited))).encode()}
 

@@ -17,7 +17,7 @@ from gitops_rollout.semantics.budget import Budget
 from gitops_rollout.source.go_template import format_value, normalize_name, render_go_template
 
 _PLACEHOLDER = re.compile(r"\{\{([^{}]*)\}\}")
-_REMOTE_SCHEMES = ("http://", "https://", "ssh://", "git@")
+REMOTE_SCHEMES = ("http://", "https://", "ssh://", "git@")
 
 
 class NotGenerated(Exception):
@@ -58,7 +58,7 @@ def merge_patch(value: Json, patch: Object) -> Object:
 
 def is_other_repository(url: str, own_url: str) -> bool:
     """A local path says nothing about the remote that it is a clone of."""
-    is_comparable = url.startswith(_REMOTE_SCHEMES) and own_url.startswith(_REMOTE_SCHEMES)
+    is_comparable = url.startswith(REMOTE_SCHEMES) and own_url.startswith(REMOTE_SCHEMES)
     return is_comparable and not same_repository(url, own_url)
 
 

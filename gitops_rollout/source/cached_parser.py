@@ -37,7 +37,7 @@ from gitops_rollout.source.kustomize.folders import (
 )
 from gitops_rollout.source.kustomize.independence import are_independent
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
-from gitops_rollout.source.kustomize.post_build import _warn_of_overrides, read_variables, substitute_document
+from gitops_rollout.source.kustomize.post_build import read_variables, substitute_document, warn_of_overrides
 from gitops_rollout.source.kustomize.renames import BuildNames, follow_renames, trace_names
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 
@@ -153,7 +153,7 @@ class CachedParser:
         )
         warnings: list[Problem] = []
         if variables is not None:
-            warnings += _warn_of_overrides((found for found, _ in located), variables)
+            warnings += warn_of_overrides((found for found, _ in located), variables)
             located = [
                 (substitute_document(found, file, variables, self.limits), file) for found, file in located
             ]

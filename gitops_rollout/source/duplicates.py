@@ -144,14 +144,14 @@ def group_documents(items: Iterable[SourceItem], options: ParseOptions) -> Group
         by_category[item.category].append(item)
     workloads = _refuse_shared_names(
         _group_and_refuse_duplicates(
-            [*by_category[ItemCategory.SPEC], *by_category[ItemCategory.REFUSED]], _workload_key
+            [*by_category[ItemCategory.SPEC], *by_category[ItemCategory.REFUSED]], workload_key
         )
     )
     rollout_policies = _refuse_competing_folder_policies(
         _group_and_refuse_duplicates(by_category[ItemCategory.POLICY], lambda item: item.name)
     )
     revision_rollouts = _group_and_refuse_duplicates(
-        by_category[ItemCategory.ROLLOUT], lambda item: _target(item, options)
+        by_category[ItemCategory.ROLLOUT], lambda item: find_target(item, options)
     )
     return GroupedDocuments(
         workloads,
@@ -172,14 +172,14 @@ def _object_key(item: SourceItem) -> ObjectKey:
     return ObjectKey(item.namespace, item.group, item.kind, item.name)
 
 
-def _workload_key(item: SourceItem) -> WorkloadKey:
+def workload_key(item: SourceItem) -> WorkloadKey:
     return WorkloadKey(item.namespace, item.kind, item.name)
 
 
-def _target(item: SourceItem, options: ParseOptions) -> WorkloadKey:
+def find_target(item: SourceItem, options: ParseOptions) -> WorkloadKey:
     """Return the workload that a RevisionRollout configures."""
     rollout = _parse_rollout(item, options)
-    return rollout.workload if rollout is not None else _workload_key(item)
+    return rollout.workload if rollout is not None else workload_key(item)
 
 
 def _group_and_refuse_duplicates(
@@ -240,7 +240,7 @@ def _accept_if_excused(
     if kind is None or not contracts or shared:
         return item
     text, controls = json.loads(load_content(item))
-    if not kind.waives_errors(Spec(_workload_key(item), text, controls), contracts):
+    if not kind.waives_errors(Spec(workload_key(item), text, controls), contracts):
         return item
     return replace(item, category=ItemCategory.SPEC, problems=())
 

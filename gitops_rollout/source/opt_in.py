@@ -11,8 +11,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.source.cached_parser import CachedParser
-from gitops_rollout.source.classify.classification import _classify_opted_in
-from gitops_rollout.source.duplicates import _target, _workload_key
+from gitops_rollout.source.classify.classification import classify_opted_in
+from gitops_rollout.source.duplicates import find_target, workload_key
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem, decode_parsed_files
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey
 
@@ -32,11 +32,11 @@ def opt_in(
 
     if not any(map(is_eligible, items)):
         return list(items), load_content
-    named = {_target(item, options) for item in items if item.category is ItemCategory.ROLLOUT}
+    named = {find_target(item, options) for item in items if item.category is ItemCategory.ROLLOUT}
     originals: dict[str, SourceItem] = {}
     result = []
     for item in items:
-        if is_eligible(item) and _workload_key(item) in named:
+        if is_eligible(item) and workload_key(item) in named:
             spec = _read_spec(item, parser, load_content)
             originals[spec.content_digest] = item
             result.append(spec)
@@ -74,4 +74,4 @@ def _classify(item: SourceItem, parser: CachedParser, load_content: LoadContent)
     raw = load_content(item)
     (document,) = load(raw, Limits.for_accepted(raw))
     blank = replace(item, content_digest="", warnings=(), value=None, built_by="")
-    return _classify_opted_in(blank, document, parser.options)
+    return classify_opted_in(blank, document, parser.options)

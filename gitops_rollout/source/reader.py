@@ -61,7 +61,7 @@ from gitops_rollout.source.parsed_source import (
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 from gitops_rollout.source.retired_owners import warn_of_retired_owners
-from gitops_rollout.source.sync_overlays import _has_only_releases
+from gitops_rollout.source.sync_overlays import has_only_releases
 
 
 @dataclass(frozen=True, slots=True)
@@ -322,7 +322,7 @@ def _list_unpublished(by_root: Sequence[tuple[KustomizeFolder, Sequence[ParsedBu
     return {
         id(item)
         for root, builds in by_root
-        if _has_only_releases(root.kustomizations[root.file].value)
+        if has_only_releases(root.kustomizations[root.file].value)
         for build in builds
         for item in build.parsed_file.items
         if item.category is ItemCategory.OTHER

@@ -21,7 +21,7 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Trees
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import _PATCH_FIELDS, title_of
+from gitops_rollout.source.sync_overlays import PATCH_FIELDS, title_of
 
 RECORD_FILE = ".retired-owners"
 SKIP_RECONCILE = "argocd.argoproj.io/skip-reconcile"
@@ -125,7 +125,7 @@ def _list_patches(owner: RetiredOwner, tree: Trees, commit: str) -> Iterator[str
     named = re.compile(rf"name\W+{re.escape(owner.name)}(?![\w.-])")
     for file in owner.kustomizations:
         written = mapping(next(iter(_read_documents(tree, commit, file)), {}))
-        for entry in (entry for name in _PATCH_FIELDS for entry in sequence(written.get(name))):
+        for entry in (entry for name in PATCH_FIELDS for entry in sequence(written.get(name))):
             path = text(entry) or text(at(entry, "path"))
             place = posixpath.normpath(posixpath.join(file, "..", path))
             documents = _read_documents(tree, commit, place) if path and "\n" not in path else []

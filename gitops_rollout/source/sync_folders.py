@@ -13,7 +13,7 @@ from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.ports import Entry, Trees
 from gitops_rollout.semantics.budget import Budget
-from gitops_rollout.source.application_sets import _REMOTE_SCHEMES, NotGenerated, generate_applications
+from gitops_rollout.source.application_sets import REMOTE_SCHEMES, NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.kustomize.roots import find_reachable
 from gitops_rollout.source.lint.manifests.sync_objects import (
@@ -26,7 +26,7 @@ from gitops_rollout.source.workload_mentions import read_manifest_like
 
 _SEPARATOR = re.compile(rb"^---(?=\s)", re.MULTILINE)
 _TOOL_VERSION = re.compile(rb"(\.toolkit\.fluxcd|argoproj)\.io/v\d")
-_IN_CLUSTER = "in-cluster"
+IN_CLUSTER = "in-cluster"
 _NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
@@ -38,23 +38,23 @@ def list_synced_folders(syncer: Object, objects: Sequence[Object], url: str) -> 
             continue
         own_url = at(find_repository(syncer, objects), "spec", "url") if is_flux else source.get("repoURL")
         folder = _normalize(text(source.get("path")))
-        is_comparable = text(own_url).startswith(_REMOTE_SCHEMES) and url.startswith(_REMOTE_SCHEMES)
+        is_comparable = text(own_url).startswith(REMOTE_SCHEMES) and url.startswith(REMOTE_SCHEMES)
         # Every repository has a root, so that path is no evidence.
         is_ours = same_repository(text(own_url), url) if is_comparable else bool(folder) or own_url == url
         if is_ours and not folder.startswith(".."):
             yield folder
 
 
-def _target_namespace(syncer: Object) -> str:
+def target_namespace(syncer: Object) -> str:
     """Return the namespace that an object gives to manifests without one; empty if it names none."""
     return text(at(syncer, "spec", "targetNamespace") or at(syncer, "spec", "destination", "namespace"))
 
 
-def _target_cluster(application: Object) -> str:
+def target_cluster(application: Object) -> str:
     """Return Argo CD's name for the cluster that an Application deploys to; empty if it has none."""
     names = [text(at(application, "spec", "destination", field)) for field in ("server", "name")]
-    is_local = any(name == _IN_CLUSTER or name.startswith("https://kubernetes.default") for name in names)
-    return _IN_CLUSTER if is_local else names[0] or names[1]
+    is_local = any(name == IN_CLUSTER or name.startswith("https://kubernetes.default") for name in names)
+    return IN_CLUSTER if is_local else names[0] or names[1]
 
 
 @dataclass(frozen=True)
@@ -109,7 +109,7 @@ class SyncFolders:
 
     def find_namespace(self, folder: str) -> str:
         """Return the namespace for a folder's manifests that name none; "" unless its appliers agree."""
-        namespaces = set(map(_target_namespace, self.find_appliers(folder)))
+        namespaces = set(map(target_namespace, self.find_appliers(folder)))
         return min(namespaces) if len(namespaces) == 1 and _NAMESPACE.fullmatch(min(namespaces)) else ""
 
     def list_entries(self, folder: str) -> list[str]:

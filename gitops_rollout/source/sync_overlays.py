@@ -14,9 +14,9 @@ from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 
 REPLACES = "gitops-rollout.io/replaces"
 """The annotation of an overlay that names its sync object, as KIND/NAME."""
-_ONLY_RELEASES = "gitops-rollout.io/only-releases"
+ONLY_RELEASES = "gitops-rollout.io/only-releases"
 """The annotation of an overlay whose other objects are still applied by its sync object."""
-_PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
+PATCH_FIELDS = ("patches", "patchesStrategicMerge", "patchesJson6902")
 _COMMON_FIELDS = ("patches", "namePrefix", "nameSuffix")
 _IMAGE = re.compile(
     r"(?:(?P<name>[^=]*)=)?(?P<newName>.*?)(?::(?P<newTag>[^/@]*))?(?:@(?P<digest>.*))?", re.DOTALL
@@ -100,8 +100,8 @@ def find_overlays(syncer: Object, overlays: Mapping[str, Object]) -> list[str]:
     return [path for path in overlays if at(overlays[path], "metadata", "annotations", REPLACES) == title]
 
 
-def _has_only_releases(overlay: Object) -> bool:
-    return at(overlay, "metadata", "annotations", _ONLY_RELEASES) in ("true", True)
+def has_only_releases(overlay: Object) -> bool:
+    return at(overlay, "metadata", "annotations", ONLY_RELEASES) in ("true", True)
 
 
 def list_reproduced(syncer: Object, overlays: Mapping[str, Object]) -> Iterator[str]:

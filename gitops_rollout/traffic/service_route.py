@@ -17,9 +17,9 @@ from gitops_rollout.api.text.wording import describe_absence, first_few
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.traffic.gateway_api.serving_part import find_serving
-from gitops_rollout.traffic.gateway_api.target_port import _ports_named, backend_port, backend_selector
+from gitops_rollout.traffic.gateway_api.target_port import backend_port, backend_selector, ports_named
 from gitops_rollout.traffic.route_input import RouteInput
-from gitops_rollout.traffic.validation import _component_problems, invalid_policy
+from gitops_rollout.traffic.validation import component_problems, invalid_policy
 
 _USABLE_SETTINGS = {"component", "target_port", "backend"}
 
@@ -89,7 +89,7 @@ def _settings_problems(route_input: RouteInput, policy: Policy) -> Iterator[Prob
         yield invalid_policy("gateway.backend", "a Service selects the pods itself; remove backend")
     if route_input.routing.adopt is not None:
         yield invalid_policy("adopt", "a Service selects adopted pods without a revision label; remove adopt")
-    yield from _component_problems(route_input)
+    yield from component_problems(route_input)
 
 
 def _step_problems(steps: Sequence[Step]) -> Iterator[Problem]:
@@ -157,7 +157,7 @@ def _has_pod_port(route_input: RouteInput, name: str, endpoint: Endpoint) -> boo
         not isinstance(target := at(port, "targetPort"), str)
         or target in implied
         or any(
-            _ports_named(target, route_input.kind.components(route_input.source_text)[route_input.component])
+            ports_named(target, route_input.kind.components(route_input.source_text)[route_input.component])
         )
         for port in sequence(at(route_input.neighbours.get("Service", name), "spec", "ports"))
     )

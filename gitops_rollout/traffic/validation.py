@@ -49,7 +49,7 @@ def settings_problems(
     for named in (route_input, *route_input.more_routes):
         if routing.route and named.route is None:
             yield named.unknown_route_problem()
-    yield from _component_problems(route_input)
+    yield from component_problems(route_input)
     yield from adopt_problems(route_input)
     if profile is not UNKNOWN_GATEWAY:
         for path, message in (
@@ -69,7 +69,7 @@ def backend_problems(backend: Backend, profile: GatewayProfile) -> Iterator[Prob
         yield invalid_policy("gateway.backend", message)
 
 
-def _component_problems(route_input: RouteInput) -> Iterator[Problem]:
+def component_problems(route_input: RouteInput) -> Iterator[Problem]:
     names = list(route_input.kind.components(route_input.source_text))
     component = route_input.component
     if not component:

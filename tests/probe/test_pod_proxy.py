@@ -10,7 +10,7 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.pipeline.connections import _open_pod_proxy
+from gitops_rollout.pipeline.connections import open_pod_proxy
 from gitops_rollout.probe import client
 from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.targets import Target
@@ -38,7 +38,7 @@ class Pods:
     def probe(self, candidate, address, *, token=TOKEN, key="", timeout=10, tls=None):
         kubeconfig = self.folder / "kubeconfig"
         kubeconfig.write_text(json.dumps(self.server.kubeconfig(token)), encoding="utf-8")
-        proxy = _open_pod_proxy(ClusterSettings("test", str(kubeconfig)), "default")
+        proxy = open_pod_proxy(ClusterSettings("test", str(kubeconfig)), "default")
         stable = Engine(key=key, tls=candidate.tls)
         with ExitStack() as stack:
             ports = [stack.enter_context(serve_engine(engine)) for engine in (stable, candidate)]
@@ -109,4 +109,4 @@ def test_pods_that_serve_https_are_reached_through_the_api_server(pods, tmp_path
 
 
 def test_the_service_in_the_cluster_calls_the_addresses():
-    assert _open_pod_proxy(ClusterSettings(), "default") is None
+    assert open_pod_proxy(ClusterSettings(), "default") is None

@@ -59,6 +59,28 @@ def test_no_call_passes_more_than_twelve_arguments_by_position():
     assert found == [], "name the arguments"
 
 
+def private_imports(source):
+    """Return the private names that a module imports, or reads from an imported name."""
+    nodes = [*ast.walk(ast.parse(source))]
+    imported = [alias for node in nodes if isinstance(node, ast.ImportFrom) for alias in node.names]
+    modules = {alias.asname or alias.name for alias in imported if alias.name.islower()}
+    names = [alias.name for alias in imported]
+    for node in nodes:
+        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id in modules:
+            names.append(node.attr)
+    return [name for name in names if name.startswith("_") and not name.startswith("__")]
+
+
+def test_no_module_imports_a_private_name():
+    assert private_imports("from a import _b, c, __version__\nc._d, c.e, other._f\n") == ["_b", "_d"]
+    found = [
+        f"{path_id(path)}: {name}"
+        for path in checkout_files("gitops_rollout/*.py")
+        for name in private_imports(path.read_text("utf-8"))
+    ]
+    assert found == [], "give it a public name, or move it to its user"
+
+
 def imports_a_test_module(source):
     if not re.search(r"(?<!def )\btest_", source):  # parsing every file takes seconds
         return False

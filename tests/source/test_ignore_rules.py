@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.source.lint.manifests.ignore_rules import _ignores_replicas
+from gitops_rollout.source.lint.manifests.ignore_rules import ignores_replicas
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, classify_fields
 from tests.onboarding.manifests import deployment, service
 
@@ -34,7 +34,7 @@ def holds(owner, scaled=()):
     ],
 )
 def test_ignored_replicas_hold_only_while_git_decides_the_count(owner):
-    assert _ignores_replicas(owner, CHAT)
+    assert ignores_replicas(owner, CHAT)
     assert (holds(owner), holds(owner, [CHAT])) == (True, False)
 
 
@@ -51,7 +51,7 @@ def test_ignored_replicas_hold_only_while_git_decides_the_count(owner):
     ],
 )
 def test_other_rules_hold_if_the_output_may_have_their_field(rule, is_held):
-    assert not _ignores_replicas(application(**rule), CHAT)
+    assert not ignores_replicas(application(**rule), CHAT)
     assert holds(application(**rule), [CHAT]) is is_held
 
 

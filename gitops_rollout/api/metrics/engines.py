@@ -95,7 +95,7 @@ def _list_software(value: Json) -> tuple[list[str], list[str]]:
     """Return the names of the programs that the containers run, and of their images, without any path."""
     programs = []
     images = []
-    for container in _containers(value):
+    for container in find_containers(value):
         words = (*sequence(container.get("command")), *sequence(container.get("args")))
         for path in _PROGRAM.findall(" ".join(map(text, words)).lower()):
             programs.append(path.rpartition("/")[2])
@@ -103,14 +103,14 @@ def _list_software(value: Json) -> tuple[list[str], list[str]]:
     return programs, images
 
 
-def _containers(value: Json) -> Iterator[Mapping[str, Json]]:
+def find_containers(value: Json) -> Iterator[Mapping[str, Json]]:
     """Yield the containers at any depth. An init container may only download a model."""
     fields = mapping(value)
     if fields.keys() & {"image", "command", "args"}:
         yield fields
     for member in (*(fields[name] for name in fields if name != "initContainers"), *sequence(value)):
         if isinstance(member, (dict, list)):
-            yield from _containers(member)
+            yield from find_containers(member)
 
 
 def _field_strings(value: Json, fields: Sequence[str], field: str = "") -> Iterator[str]:

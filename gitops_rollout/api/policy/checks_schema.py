@@ -93,7 +93,7 @@ def _parse_engine(value: object) -> object:
 
 _Limit = Annotated[Limit, BeforeValidator(_parse_limit)]
 _ModelName = Annotated[str, Field(min_length=1, max_length=512)]
-_PROBE_FIELDS = (
+PROBE_FIELDS = (
     "requests",
     "renamed_models",
     "ignored_models",
@@ -248,7 +248,7 @@ def check_from_model(model: CheckModel) -> Check:
 
 def _probe_from_model(model: CheckModel) -> Probe | None:
     if model.preset != PROBE:
-        if misplaced := [to_camel(name) for name in _PROBE_FIELDS if getattr(model, name) is not None]:
+        if misplaced := [to_camel(name) for name in PROBE_FIELDS if getattr(model, name) is not None]:
             raise ValueError(
                 f"only the probe reads {', '.join(misplaced)}; remove it, or write preset: probe"
             )

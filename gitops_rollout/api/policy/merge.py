@@ -34,7 +34,7 @@ from gitops_rollout.api.policy.policy import (
 )
 from gitops_rollout.api.policy.router_settings import RouterSettings
 from gitops_rollout.api.policy.soak import AUTO, full_length
-from gitops_rollout.api.policy.strategy import _STOP_FIRST, Strategy
+from gitops_rollout.api.policy.strategy import STOP_FIRST, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 
@@ -190,8 +190,8 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> Mer
             if values[attribute] not in (default, Deletion.KEEP):  # Keep is safer than the default
                 values[attribute], origins[attribute] = default, _explain(attribute, default, _FALLBACK)
     if values["strategy"] is Strategy.RECREATE:
-        values["capacity"] = _STOP_FIRST
-        origins["capacity"] = _explain("capacity", _STOP_FIRST, "strategy: Recreate")
+        values["capacity"] = STOP_FIRST
+        origins["capacity"] = _explain("capacity", STOP_FIRST, "strategy: Recreate")
     values["steps"] = _build_steps(values)
     values["soak"] = full_length(values["soak"])
     del values["gate"], values["checks"]

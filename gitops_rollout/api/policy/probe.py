@@ -154,15 +154,15 @@ class Probe:
         return change in self.answer_changes
 
     def ignores(self, model: str) -> bool:
-        names = _spellings(model)
+        names = list_spellings(model)
         return any(
             name == pattern or fnmatchcase(name, pattern) for pattern in self.ignored_models for name in names
         )
 
     def new_name_of(self, model: str) -> tuple[str, ...]:
         """Return the spellings of the name that a model is renamed to."""
-        renames = (new for old, new in self.renamed_models if old in _spellings(model))
-        return tuple(name for new in renames for name in _spellings(new))
+        renames = (new for old, new in self.renamed_models if old in list_spellings(model))
+        return tuple(name for new in renames for name in list_spellings(new))
 
     def to_json(self) -> Object:
         """Return the form that is stored in the rollout file."""
@@ -205,7 +205,7 @@ def _number(value: Json, default: float) -> float:
     return value if isinstance(value, int | float) else default
 
 
-def _spellings(model: str) -> tuple[str, ...]:
+def list_spellings(model: str) -> tuple[str, ...]:
     """Ollama lists `chat` as `chat:latest`, and accepts both."""
     short = model.removesuffix(":latest")
     return short, f"{short}:latest"

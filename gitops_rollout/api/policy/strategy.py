@@ -112,7 +112,7 @@ class Capacity:
 
 
 UNLIMITED = Capacity()
-_STOP_FIRST = Capacity(Amount(0), Amount(1), accepts_downtime=True)
+STOP_FIRST = Capacity(Amount(0), Amount(1), accepts_downtime=True)
 
 
 @dataclass(frozen=True, slots=True)

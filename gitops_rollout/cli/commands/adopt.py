@@ -191,8 +191,8 @@ def run_adoption(  # noqa: PLR0915
         open_pipeline(where.settings, where.pipeline) as runner,
         console.spinner("Comparing with the cluster"),
         closing(runner.connect_applier()) as cluster,
-        _open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
-        _open_sync_editor(runner) as sync_editor,
+        open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
+        open_sync_editor(runner) as sync_editor,
     ):
         report = (
             _untrack_and_preview(runner, editor, sync_editor) if take else runner.preview(datetime.now(UTC))
@@ -204,7 +204,7 @@ def run_adoption(  # noqa: PLR0915
         output = read_output(runner.output, report.output_commit, runner.pipeline.output.root)
         reviewer = _build_reviewer(runner, report, accept, accepted)
         hand_over = HandOver(
-            editor, runner.pipeline.output, _published_objects(output), accepted, reviewer, sync_editor
+            editor, runner.pipeline.output, published_objects(output), accepted, reviewer, sync_editor
         )
         found = hand_over.survey()
         variables = LiveVariables(sync_editor or editor, found, runner.pipeline.output)
@@ -274,7 +274,7 @@ def _untrack_and_preview(
     """Let Argo CD move the objects that have opted in or out, and preview the pass that follows."""
     preview = runner.preview(datetime.now(UTC))
     output = read_output(runner.output, preview.output_commit, runner.pipeline.output.root)
-    published = _published_objects(output)
+    published = published_objects(output)
     kinds = {name for name, kind in runner.kinds.items() if kind.needs_opt_in}
     movable = {name: version for name, version in published.items() if name.kind in kinds}
     for workload in preview.workloads:
@@ -342,21 +342,19 @@ def _list_unused_options(hand_over: HandOver, survey: Survey, retiring: Retiring
             yield f"--accept {name} has no effect: there is no such hold"
 
 
-def _open_editor(
-    runner: PipelineRunner, settings: ClusterSettings, cache: str
-) -> "closing[KubernetesEditor]":
+def open_editor(runner: PipelineRunner, settings: ClusterSettings, cache: str) -> "closing[KubernetesEditor]":
     # Imported lazily: the Kubernetes client is slow to load.
     from gitops_rollout.cluster.client.editor import KubernetesEditor  # noqa: PLC0415
 
     return closing(KubernetesEditor(settings, runner.pass_cache_file.parent / cache, runner.settings.timeout))
 
 
-def _open_sync_editor(runner: PipelineRunner) -> "AbstractContextManager[KubernetesEditor | None]":
+def open_sync_editor(runner: PipelineRunner) -> "AbstractContextManager[KubernetesEditor | None]":
     central = runner.pipeline.separate_sync_cluster
-    return _open_editor(runner, central, SYNC_CLUSTER_CACHE) if central else nullcontext()
+    return open_editor(runner, central, SYNC_CLUSTER_CACHE) if central else nullcontext()
 
 
-def _published_objects(output: Output) -> dict[ObjectName, str]:
+def published_objects(output: Output) -> dict[ObjectName, str]:
     return {name: text(value.get("apiVersion")) for name, value in _read_published(output).items()}
 
 
@@ -369,7 +367,7 @@ def _read_published(output: Output) -> dict[ObjectName, Object]:
     }
 
 
-def _kubectl_for(cluster: ClusterSettings | None) -> str:
+def kubectl_for(cluster: ClusterSettings | None) -> str:
     """Return the start of a printed kubectl command that reaches this cluster."""
     settings = cluster or ClusterSettings()
     options = {"--kubeconfig": settings.kubeconfig, "--context": settings.context}
@@ -380,7 +378,7 @@ def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline, retirem
     step = describe_next_step(
         owner,
         is_safe_to_remove=survey.is_safe_to_remove(owner),
-        kubectl=_kubectl_for(where.pipeline.separate_sync_cluster),
+        kubectl=kubectl_for(where.pipeline.separate_sync_cluster),
         is_retired=retirement.is_retired(owner.name),
         is_unfinished=owner.name in (*retirement.plan.retired, *retirement.plan.holds),
     )

@@ -26,7 +26,7 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.local_settings import _select_pipelines
+from gitops_rollout.cli.local_settings import select_pipelines
 from gitops_rollout.cli.options import (
     PIPELINE_PANEL,
     Config,
@@ -52,12 +52,12 @@ from gitops_rollout.cli.selection import (
     with_options,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
-from gitops_rollout.diff.comparison import Comparison, _join_pipelines
+from gitops_rollout.diff.comparison import Comparison, join_pipelines
 from gitops_rollout.diff.headline import write_headline
 from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
 from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
 from gitops_rollout.diff.read_side import SideReader
-from gitops_rollout.diff.validation import _join_validations, find_unrelated, validate_locations
+from gitops_rollout.diff.validation import find_unrelated, join_validations, validate_locations
 from gitops_rollout.diff.workloads import WorkloadComparison
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.git.local_trees import ask_checkout
@@ -216,7 +216,7 @@ def diff(args: DiffOptions) -> None:
                 )
                 for reader, (old, new) in opened
             }
-        result = _join_pipelines(results)
+        result = join_pipelines(results)
         _PRINTERS[args.form](
             replace(result, warnings=(*result.warnings, *lint_relax_option(args.relax_rule)))
         )
@@ -242,7 +242,7 @@ def validate(args: ValidateOptions) -> None:
         opened = _open_all(stack, args, args.paths)
         reader, locations = opened[0]
         with console.spinner("Checking"):
-            result = _join_validations([validate_locations(*each, environment_of) for each in opened])
+            result = join_validations([validate_locations(*each, environment_of) for each in opened])
             found = (*result.problems, *result.warnings)
             # With settings, a pass reads every one of these files.
             is_noisy = len(found) > _MAX_UNRELATED and not reader.has_settings
@@ -309,7 +309,7 @@ def _open_all(
     sides = arguments or ["HEAD", str(checkout)]
     # A patch is for one pipeline.
     is_whole = not (folder or args.form is DiffFormat.JSONPATCH or any(map(_is_file_or_stream, sides)))
-    settings, pipelines = _select_pipelines(
+    settings, pipelines = select_pipelines(
         args.config,
         args.pipeline,
         lambda found: enough(is_in_source(argument, folder, found.source.paths) for argument in named),

@@ -20,10 +20,10 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.commands.adopt import (
-    _kubectl_for,
-    _open_editor,
-    _open_sync_editor,
-    _published_objects,
+    kubectl_for,
+    open_editor,
+    open_sync_editor,
+    published_objects,
 )
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.installed_accounts import InstalledAccounts
@@ -88,8 +88,8 @@ def give_back(
     with (
         open_pipeline(where.settings, where.pipeline) as runner,
         closing(runner.connect_applier()) as cluster,
-        _open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
-        _open_sync_editor(runner) as sync_editor,
+        open_editor(runner, runner.pipeline.cluster or ClusterSettings(), "cluster") as editor,
+        open_sync_editor(runner) as sync_editor,
     ):
         report = runner.preview(datetime.now(UTC))
         if not report.source_commit or report.source_error:
@@ -101,7 +101,7 @@ def give_back(
         )
         reviewer = OwnerReviewer(runner.pipeline, source)
         hand_over = HandOver(
-            editor, runner.pipeline.output, _published_objects(output), frozenset(), reviewer, sync_editor
+            editor, runner.pipeline.output, published_objects(output), frozenset(), reviewer, sync_editor
         )
         folders = ("/".join(folder) for folder in output.workload_trees)
         generated = {manifest.name for folder in folders for manifest in read_manifests(output, folder)}
@@ -320,7 +320,7 @@ class _Leaving:
                 yield "Wait until it has as many."
                 continue
             yield "Scale it up. If it has an autoscaler, also commit that count as its minimum for now:"
-            kubectl = _kubectl_for(self.runner.pipeline.cluster)
+            kubectl = kubectl_for(self.runner.pipeline.cluster)
             yield f"  {kubectl} scale -n {key.namespace} deployment/{key.name} --replicas={needed}"
 
     def _list_removals(self) -> list[str]:
@@ -361,7 +361,7 @@ def _delete(cluster: ClusterSettings | None, names: Sequence[ObjectName]) -> str
     """Return the command that deletes objects of one namespace."""
     resources = (f"{name.kind.lower()}.{name.group}".rstrip(".") + f"/{name.name}" for name in names)
     arguments = ["delete", "--ignore-not-found", "-n", names[0].namespace, *resources]
-    return f"{_kubectl_for(cluster)} {shlex.join(arguments)}"
+    return f"{kubectl_for(cluster)} {shlex.join(arguments)}"
 
 
 def _list_stopped(survey: Survey) -> list[OldOwner]:

@@ -47,7 +47,7 @@ from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.onboarding.proposal.home import HomeChoice
 from gitops_rollout.onboarding.proposal.result import Proposal, Request
 from gitops_rollout.onboarding.proposal.routes import GatewayChoice
-from gitops_rollout.onboarding.proposal.summary import _describe_left_out, summarize
+from gitops_rollout.onboarding.proposal.summary import describe_left_out, summarize
 from gitops_rollout.onboarding.repository import Checkout, OpenedSource, locate_checkout, open_specs
 from gitops_rollout.onboarding.survey import SourceFiles
 from gitops_rollout.pipeline.settings_file import (
@@ -103,8 +103,8 @@ def init(
     deploy: options.Deploy = None,
     image: options.Image = None,
     sync: options.Sync = None,
-    fetch_charts: options._FetchCharts = False,
-    chart_login: options._ChartLogin = None,
+    fetch_charts: options.FetchCharts = False,
+    chart_login: options.ChartLogin = None,
     first: options.First = None,
     prometheus_label: options.PrometheusLabels = None,
     sync_context: options.SyncContexts = None,
@@ -158,7 +158,7 @@ def init(
     credentials = options.parse_credentials(password_file, github_app, key_file)
     authority: Object = {"caFile": options.absolute(ca_file)} if ca_file else {}
     optional: Object = {
-        "chartRepositories": options._parse_chart_logins(chart_login or ()) or None,
+        "chartRepositories": options.parse_chart_logins(chart_login or ()) or None,
         "kthena": _text(parse_kthena_option(kthena)),
         "dynamo": _text(parse_dynamo_option(dynamo)),
         "dynamoVersion": parse_dynamo_version_option(dynamo_version),
@@ -297,7 +297,7 @@ def _require_workload(proposal: Proposal, form: OutputFormat) -> None:
     """Raise BadSettings if the source has workloads, and the pipelines would have none of them."""
     if proposal.left_out and not proposal.evidence:
         if form is OutputFormat.TEXT:
-            printing.show_sections([("Left out", [*_describe_left_out(proposal)])])
+            printing.show_sections([("Left out", [*describe_left_out(proposal)])])
             printing.show_vendoring(proposal)
         reasons = dict.fromkeys(f"{workload.path}: {workload.reason}" for workload in proposal.left_out)
         raise BadSettings(
@@ -367,7 +367,7 @@ def _add_missing(
     )
     if not (dry_run or has_new_files or generated != settings or earlier.with_files(revised) != earlier):
         if form is OutputFormat.TEXT:
-            sections = (("Left out", [*_describe_left_out(proposal)]), ("Next", [*proposal.to_do]))
+            sections = (("Left out", [*describe_left_out(proposal)]), ("Next", [*proposal.to_do]))
             printing.show_sections(section for section in sections if section[1])
             printing.show_vendoring(proposal)
         raise BadSettings(f"{config} already exists, and init has nothing to add; edit it, or add an option")

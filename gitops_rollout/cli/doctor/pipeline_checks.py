@@ -36,7 +36,7 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.token_expiry import read_token_expiries, warn_of_expiries
 from gitops_rollout.pipeline.connections import MAX_CLUSTER_TIMEOUT, SYNC_CLUSTER_CACHE, connect_forge
 from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.probe.prober import _load_probe_tls, read_key_file
+from gitops_rollout.probe.prober import load_probe_tls, read_key_file
 from gitops_rollout.report.pass_report import Report
 from gitops_rollout.rollout.state.facts import Answer, Finding
 
@@ -182,7 +182,7 @@ def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, Connection
 
 
 def _check_probe_tls(tls: ProbeTls) -> Finding:
-    _load_probe_tls(tls)
+    load_probe_tls(tls)
     return Finding(Answer.YES, "its authorities are readable")
 
 

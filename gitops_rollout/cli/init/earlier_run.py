@@ -80,7 +80,7 @@ class EarlierRun:
 
     def check_edited_settings(self, config: Path, present: Object, wanted: Object) -> None:
         """Raise BadSettings unless the edited settings have the changes that the new options need."""
-        if edits := _list_edits(self.settings, present, wanted):
+        if edits := list_edits(self.settings, present, wanted):
             raise BadSettings(
                 f"{config} was edited, so it is kept, and nothing was written. For these options, "
                 f"{'; '.join(edits)}. Then run this again"
@@ -111,7 +111,7 @@ def save_run(run: EarlierRun, checkout: Checkout | None, config: Path) -> None:
             record.write_bytes(TypeAdapter(EarlierRun).dump_json(run))
 
 
-def _list_edits(generated: Object, present: Object, wanted: Object) -> list[str]:
+def list_edits(generated: Object, present: Object, wanted: Object) -> list[str]:
     before = dict(_flatten(generated))
     now = dict(_flatten(present))
     after = dict(_flatten(wanted))
@@ -122,7 +122,7 @@ def _list_edits(generated: Object, present: Object, wanted: Object) -> list[str]
     ]
 
 
-def _is_permanent(file: Path) -> bool:
+def is_permanent(file: Path) -> bool:
     """No overlay is revised: its sync object may be gone, and new pinned versions would restart pods."""
     if OVERLAY_FOLDER in file.parts:
         return BUILD_FOLDER in file.parts or not re.search(r"-(rollout|service)(-\d+)?\.yaml$", file.name)

@@ -144,13 +144,13 @@ SpareGpus = Annotated[
         rich_help_panel=_POLICY,
     ),
 ]
-_FetchCharts = Annotated[
+FetchCharts = Annotated[
     bool,
     _option(
         "--fetch-charts", None, _POLICY, "Fetch the remote charts of model servers, and let passes do so"
     ),
 ]
-_ChartLogin = Annotated[
+ChartLogin = Annotated[
     list[str] | None,
     _option(
         "--chart-login",
@@ -198,7 +198,7 @@ def absolute(file: Path | None) -> str | None:
     return None if file is None else str(expand_home(file).absolute())
 
 
-def _parse_chart_logins(logins: Sequence[str]) -> list[Json]:
+def parse_chart_logins(logins: Sequence[str]) -> list[Json]:
     """Return the entries of `chartRepositories`. Raises BadSettings."""
     entries: list[Json] = []
     names = {"usernameFile": "username", "passwordFile": "password", "caFile": "ca.crt"}

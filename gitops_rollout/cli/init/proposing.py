@@ -6,7 +6,7 @@ from pathlib import Path
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.cli.init.deployment import Deployment, Target, add_deployment
-from gitops_rollout.cli.init.earlier_run import EarlierRun, _is_permanent, _list_edits
+from gitops_rollout.cli.init.earlier_run import EarlierRun, is_permanent, list_edits
 from gitops_rollout.cli.init.editor_support import (
     SCHEMA_FOLDER,
 )
@@ -45,7 +45,7 @@ class Proposer:
         result, deployment = self._deploy(request, proposal, files)
         generated = result.settings
         if request.extends and not self.earlier.is_unedited(self.config):
-            if edits := _list_edits(request.settings, request.settings, generated):
+            if edits := list_edits(request.settings, request.settings, generated):
                 task = f"Your {self.config} is not replaced. In it, {'; '.join(edits)}."
                 result = replace(result, settings=request.settings, to_do=(task, *result.to_do))
         elif self.config in self.earlier.list_edited():
@@ -65,7 +65,7 @@ class Proposer:
             for file in self.earlier.digests
             if self.earlier.is_unedited(file) and not self._is_setup(file)
         )
-        kept = [file for file in written if request.extends or _is_permanent(file)]
+        kept = [file for file in written if request.extends or is_permanent(file)]
         if self.checkout is None or not (paths := self.checkout.paths_of(kept)):
             return {}
         root = self.checkout.root
@@ -114,7 +114,7 @@ class Proposer:
 
     def _list_revisable(self) -> list[Path]:
         written = [
-            file for file in self.earlier.digests if not self._is_setup(file) and not _is_permanent(file)
+            file for file in self.earlier.digests if not self._is_setup(file) and not is_permanent(file)
         ]
         # A kustomization of policies is revised as a whole, or its new list would lack the edited ones.
         kept = {

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from gitops_rollout.cli.init.earlier_run import EarlierRun, _is_permanent, save_run
+from gitops_rollout.cli.init.earlier_run import EarlierRun, is_permanent, save_run
 from gitops_rollout.cli.init.next_steps import COMMIT_MESSAGE, NextSteps
 from gitops_rollout.errors import BadSettings, Refused
 from gitops_rollout.git.user_checkout import commit_new_files, list_uncommitted
@@ -36,7 +36,7 @@ def explain_kept(run: EarlierRun, written: Collection[Path]) -> dict[str, str]:
         for file in run.digests
         if file not in written
         and os.path.lexists(file)
-        and not (_is_permanent(file) and run.is_unedited(file))
+        and not (is_permanent(file) and run.is_unedited(file))
     }
 
 

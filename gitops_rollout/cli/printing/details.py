@@ -21,7 +21,7 @@ from gitops_rollout.cli.printing.layout import (
 )
 from gitops_rollout.gates.text.downtime_notice import begins_downtime
 from gitops_rollout.gates.text.external_checks_section import report_command
-from gitops_rollout.gates.text.pod_impact import _describe_scaling
+from gitops_rollout.gates.text.pod_impact import describe_scaling
 from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import change_lines
@@ -32,7 +32,7 @@ from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense, Waiting, _may_end_early
+from gitops_rollout.report.workload_status import Tense, Waiting, may_end_early
 from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
 from gitops_rollout.rollout.state.facts import Answer, ContainerOutput, ObservedPod, PodState
 from gitops_rollout.rollout.state.timestamps import parse_timestamp
@@ -257,7 +257,7 @@ class Details:
         report = self.report
         if self.view.status.reason == Reason.SOAKING:
             outcome = "it continues automatically" if report.follows else "the next gate opens"
-            early = ", or once its checks have enough evidence" if _may_end_early(report.state) else ""
+            early = ", or once its checks have enough evidence" if may_end_early(report.state) else ""
             return f"After the soak{early}, {outcome}."
         age = self.formatter.now - parse_timestamp(waiting.since) if waiting.since else timedelta()
         what = waiting.what
@@ -300,7 +300,7 @@ def describe_cost(report: WorkloadReport) -> str:
     verb = "replaces" if all(part.verdict is Verdict.RESTART for part in affected) else "changes"
     if report.state is not None and report.gate is not None and begins_downtime(report.state, report.gate):
         verb = f"stops stable first, with downtime while the model loads, and {verb}"
-    scaling = _describe_scaling(report.impact) if report.impact and not report.impact.surge else ""
+    scaling = describe_scaling(report.impact) if report.impact and not report.impact.surge else ""
     return f"{verb} {format_pods_and_gpus(pods, gpus)}{scaling}" if pods else ""
 
 

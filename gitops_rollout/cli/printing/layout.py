@@ -72,7 +72,7 @@ def show_line(text: str, style: str = "") -> None:
     out.print(Text(plain(text), style))
 
 
-def _show_wrapped(text: str, style: str = "", indent: str = "") -> None:
+def show_wrapped(text: str, style: str = "", indent: str = "") -> None:
     for line in wrap(text, width() - len(indent)):
         show_line(indent + line, style)
 

@@ -11,10 +11,10 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing.console import out
 from gitops_rollout.cli.printing.layout import (
     HEALTH_MARKS,
-    _show_wrapped,
     cut,
     cut_middle,
     plain,
+    show_wrapped,
     width,
     wrap,
 )
@@ -142,7 +142,7 @@ def _show_line(line: Line, indent: str, cells: str) -> None:
     out.print(Text.assemble(indent, (plain(mark), colour), f" {cells}{_GAP}", (first, colour), extras))
     for text, style in ((" ".join(rest), colour), (line.below, "dim")):
         if text:
-            _show_wrapped(text, style, f"{indent}    ")
+            show_wrapped(text, style, f"{indent}    ")
 
 
 def show_totals(lines: Sequence[Line]) -> None:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.pipeline_graph import list_earlier
 from gitops_rollout.cli.printing.details import Details
-from gitops_rollout.cli.printing.layout import _show_wrapped, show_line
+from gitops_rollout.cli.printing.layout import show_line, show_wrapped
 from gitops_rollout.cli.printing.overview import (
     Line,
     describe_briefly,
@@ -76,7 +76,7 @@ def show_overview(
     lines = _list_lines(pipelines)
     urgent = min(lines, key=lambda line: line.view.health.rank, default=None)
     for name in unread:
-        _show_wrapped(f"✖ Pipeline {name} cannot be read; its workloads are missing here.", "red")
+        show_wrapped(f"✖ Pipeline {name} cannot be read; its workloads are missing here.", "red")
     if urgent is not None:
         show_totals(lines)
         show_line("")
@@ -92,9 +92,9 @@ def show_overview(
     ]
     if unobserved:
         where = f" for {', '.join(unobserved)}" if len(unobserved) < len(pipelines) else ""
-        _show_wrapped(f"Pod health is unknown: no cluster is configured{where}.", "dim")
+        show_wrapped(f"Pod health is unknown: no cluster is configured{where}.", "dim")
     if urgent is not None and urgent.view.health is not Health.HEALTHY:
-        _show_wrapped("For details and commands, add a workload's name to this command.", "dim")
+        show_wrapped("For details and commands, add a workload's name to this command.", "dim")
     for pipeline in pipelines:
         show_all_problems(pipeline.report, pipeline=pipeline.report.pipeline * (len(pipelines) > 1))
 
@@ -105,7 +105,7 @@ def _show_next_action(pipelines: Sequence[PipelineStatus], urgent: Line) -> None
     pipeline = next(pipeline for pipeline in pipelines if pipeline.report.pipeline == urgent.pipeline)
     workload = next(workload for workload in pipeline.report.workloads if workload.key == urgent.view.key)
     where = f" in pipeline {urgent.pipeline}" if len(pipelines) > 1 else ""
-    _show_wrapped(f"Start with {urgent.name}{where}.", "bold")
+    show_wrapped(f"Start with {urgent.name}{where}.", "bold")
     Details(workload, urgent.view, pipeline.formatter).show_next()
     show_line("")
 

@@ -44,7 +44,7 @@ from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.passthrough.attachments.extension import restore_policy
 from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.rollout.state.emergency_stop import EmergencyStop, read_mark
-from gitops_rollout.source.helm.origins.post_rendering import _APPLY_POLICY, _CREATE_ONLY
+from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY, CREATE_ONLY
 
 MAX_APPLY_ATTEMPTS = 4
 _REPLICAS = ("spec", "replicas")
@@ -178,8 +178,8 @@ def _refuse_outdated(
 
 
 def _is_create_only(manifest: PublishedManifest) -> bool:
-    policy = at(manifest.value, "metadata", "annotations", _APPLY_POLICY)
-    return (manifest.name.kind, policy) == ("CustomResourceDefinition", _CREATE_ONLY)
+    policy = at(manifest.value, "metadata", "annotations", APPLY_POLICY)
+    return (manifest.name.kind, policy) == ("CustomResourceDefinition", CREATE_ONLY)
 
 
 def _refuse_unowned(

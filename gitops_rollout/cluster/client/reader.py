@@ -79,7 +79,7 @@ class KubernetesCluster:
         return self._list_pages(api_version, kind, namespace, {"label_selector": selector}, trim)
 
     def _list_unplaced(self) -> tuple[Object, ...]:
-        return self._list_pages("v1", "Pod", "", {"field_selector": "spec.nodeName="}, _trim_pod)
+        return self._list_pages("v1", "Pod", "", {"field_selector": "spec.nodeName="}, trim_pod)
 
     def _list_pages(
         self,
@@ -179,11 +179,11 @@ def _parse_json(raw: bytes | str) -> Json:
 def _choose_trim(kind: str, *, is_whole_cluster: bool) -> Callable[[Object], Object]:
     """Choose what to keep of a listed object. Thousands of pods or nodes would dominate memory."""
     if kind == "Pod":
-        return _outline_pod if is_whole_cluster else _trim_pod
+        return _outline_pod if is_whole_cluster else trim_pod
     return _outline_node if kind == "Node" else lambda value: value
 
 
-def _trim_pod(value: Object) -> Object:
+def trim_pod(value: Object) -> Object:
     """Drop the pod fields that counting replicas and GPUs does not need."""
     metadata = without(mapping(value.get("metadata")), ("managedFields",))
     return {**value, "metadata": metadata, "spec": _trim_pod_spec(value, _CONTAINER_FIELDS)}

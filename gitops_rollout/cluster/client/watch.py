@@ -17,7 +17,7 @@ from urllib3.exceptions import ReadTimeoutError
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
-from gitops_rollout.cluster.client.reader import _trim_pod
+from gitops_rollout.cluster.client.reader import trim_pod
 from gitops_rollout.errors import ClusterUnavailable
 
 SILENCE_TIMEOUT_SECONDS = 90
@@ -65,7 +65,7 @@ class KubernetesWatch:
                     since = text(at(event, "object", "metadata", "resourceVersion"))
                     is_change = event.get("type") != "BOOKMARK"
                     if on_pod is not None and is_change:
-                        on_pod(_trim_pod(mapping(event.get("object"))))
+                        on_pod(trim_pod(mapping(event.get("object"))))
                     yield is_change
 
     def _newest(self, resource: Any, label: str) -> str:

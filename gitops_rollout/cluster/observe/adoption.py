@@ -36,7 +36,7 @@ def inspect_running_workload(
     spec, mid_update = kind.observed.read(live), kind.observed.describe_update(live)
     # Only objects from an output branch have `seq`. Ours has no folder for this workload.
     change_number = text(at(live, "metadata", "annotations", f"{LABEL_DOMAIN}/seq"))
-    scaler = _scaler(live) if spec is not None and _counts_differ(kind, spec, desired) else ""
+    scaler = find_scaler(live) if spec is not None and _counts_differ(kind, spec, desired) else ""
     # Columns: whether it applies, the reason. The first that applies is reported.
     blockers = (
         (
@@ -65,7 +65,7 @@ def inspect_running_workload(
         spec,
         uid,
         tuple(revision for revision in revisions if isinstance(revision, LegacyRevision)),
-        _keeps_count=is_unowned or bool(_scaler(live)),
+        _keeps_count=is_unowned or bool(find_scaler(live)),
     )
 
 
@@ -90,7 +90,7 @@ def _blocked(why: str) -> Problem:
     return Problem(code="ADOPT_BLOCKED", message=why)
 
 
-def _scaler(live: Object) -> str:
+def find_scaler(live: Object) -> str:
     """Return the manager that scaled the object: an autoscaler, or a manual `kubectl scale`.
 
     Kthena's autoscaler does not use the scale subresource. It patches `replicas`, and nothing else.

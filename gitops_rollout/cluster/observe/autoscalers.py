@@ -60,7 +60,7 @@ def _list_autoscalers(list_objects: ListObjects, namespace: str) -> Listed:
     for kind, api_version in targets.API_VERSIONS.items():
         listed = list_objects(api_version, kind, namespace, {})
         # Earlier releases granted no right to read this kind, so it is needed only where it is in use.
-        is_needed = kind != targets._HTTP_SCALED_OBJECT or any(_is_owned(each, kind) for each in found)
+        is_needed = kind != targets.HTTP_SCALED_OBJECT or any(_is_owned(each, kind) for each in found)
         if isinstance(listed, Unreadable) and is_needed:
             return listed
         found += [{**autoscaler, "kind": kind} for autoscaler in or_empty(listed)]
@@ -180,7 +180,7 @@ class _Evaluator:
     @cached_property
     def _user_autoscalers(self) -> list[Object]:
         listed = or_empty(self.autoscalers)
-        return [each for each in listed if not self._is_pin(each) and not _belongs_to_keda(each)]
+        return [each for each in listed if not self._is_pin(each) and not belongs_to_keda(each)]
 
     def _is_pin(self, autoscaler: Object) -> bool:
         labels = mapping(at(autoscaler, "metadata", "labels"))
@@ -208,11 +208,11 @@ class _Evaluator:
         return graphs.read_replicas(self.kind, live).get(component) if isinstance(live, dict) else None
 
 
-def _belongs_to_keda(autoscaler: Object) -> bool:
+def belongs_to_keda(autoscaler: Object) -> bool:
     """Return whether one of KEDA's objects acts through this autoscaler, or leaves the scaling to another."""
     is_passive = at(autoscaler, "metadata", "annotations", _SKIPS_SCALING) == "true"
-    return _is_owned(autoscaler, *targets._KEDA_KINDS) or (
-        is_passive and autoscaler.get("kind") == targets._HTTP_SCALED_OBJECT
+    return _is_owned(autoscaler, *targets.KEDA_KINDS) or (
+        is_passive and autoscaler.get("kind") == targets.HTTP_SCALED_OBJECT
     )
 
 

@@ -76,7 +76,7 @@ from gitops_rollout.kinds.observation.observer import DesiredReplicas
 from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.observation.ports import PodPorts
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.workload_objects import is_workload_manifest
 from gitops_rollout.rollout.phases.source_spec import replica_ownership
@@ -595,7 +595,7 @@ class FactEvaluator:
             f"{label}={values[0]}" if len(values) == 1 else f"'{label} in ({','.join(values)})'"
             for label, values in values_by_label.items()
         )
-        if any(_workload_stem(name) is None for name in values_by_label.get(OWNER_LABEL, ())):
+        if any(workload_stem(name) is None for name in values_by_label.get(OWNER_LABEL, ())):
             # The pods of the user's own Deployment lack that label in the cluster.
             own = mapping(at(self.history[self.state.stable].text, "spec", "selector", "matchLabels"))
             selector = ",".join(f"{label}={value}" for label, value in own.items()) or HASH_LABEL

@@ -59,7 +59,7 @@ from gitops_rollout.kinds.observation.owner_label import (
     with_derived_labels,
 )
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.output.workload_folder import WorkloadLocation
@@ -413,7 +413,7 @@ class ClusterObserver:
             for live in or_empty(listed):
                 _, name = _namespaced_name(live)
                 index[name] = [live]
-                if (stem := _workload_stem(name)) is not None:
+                if (stem := workload_stem(name)) is not None:
                     index.setdefault(f"*{stem}", []).append(live)
             self._workloads_by_stem[read] = listed if isinstance(listed, Unreadable) else index
         return self._workloads_by_stem[read]

@@ -26,8 +26,8 @@ from gitops_rollout.source.retired_owners import SKIP_RECONCILE
 
 Edit = Callable[[Object], Object]
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
-_MANAGERS = {KUSTOMIZATION: "kustomize-controller", APPLICATION: "argocd-controller"}
-_HELM_MANAGERS = ("helm", "helm-controller")
+SYNC_MANAGERS = {KUSTOMIZATION: "kustomize-controller", APPLICATION: "argocd-controller"}
+HELM_MANAGERS = ("helm", "helm-controller")
 _RESTART = ("f:spec", "f:template", "f:metadata", "f:annotations", f"f:{RESTARTED_AT}")
 _PLACEHOLDER: Object = {"f:metadata": {"f:annotations": {"f:gitops-rollout.io/handed-over": {}}}}
 """A field that no object has. With no manager left, the next apply would give all fields to a made-up one."""
@@ -85,7 +85,7 @@ def keep_on_deletion(application: ObjectName, live: Object) -> Object:
     return {"metadata": {"annotations": {_SYNC_OPTIONS: ",".join([*others, "Delete=false"])}}}
 
 
-def _untrack(application: ObjectName, live: Object) -> Object:
+def remove_tracking(application: ObjectName, live: Object) -> Object:
     """Remove only the mark. The next Application has the same field manager, and must inherit its fields."""
     return {"metadata": {"annotations": {TRACKING_ID: None}}} if is_marked_by(live, application) else {}
 
@@ -102,7 +102,7 @@ def release(owners: Collection[ObjectName], live: Object) -> Object:
         metadata["annotations"] = {TRACKING_ID: None}
     if labels := [label for kind in sorted(kinds - {APPLICATION}) for label in mark_labels(kind)]:
         metadata["labels"] = dict.fromkeys(labels)
-    stale = {*_HELM_MANAGERS, *(_MANAGERS[kind] for kind in kinds & _MANAGERS.keys())}
+    stale = {*HELM_MANAGERS, *(SYNC_MANAGERS[kind] for kind in kinds & SYNC_MANAGERS.keys())}
     entries = list(sequence(at(live, "metadata", "managedFields")))
     kept = [entry for entry in entries if at(entry, "manager") not in stale]
     # Flux removes the fields that only kubectl owns. For this one, that would be another restart.

@@ -194,8 +194,8 @@ class HandOver:
                 continue
             for name, _ in map(parse_resource, sequence(at(syncer.live, "status", "resources"))):
                 has_left = name in objects and name not in (syncer.objects or ())
-                if has_left and edits._untrack(owner, live := self._read(name, objects[name])):
-                    self._edit(live, partial(edits._untrack, owner))
+                if has_left and edits.remove_tracking(owner, live := self._read(name, objects[name])):
+                    self._edit(live, partial(edits.remove_tracking, owner))
                     untracked.append(name)
         return untracked
 

@@ -20,7 +20,7 @@ from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.sync_folders import list_synced_folders
 from gitops_rollout.source.sync_overlays import find_overlays
 
-_EVENT_VERSIONS = {
+EVENT_VERSIONS = {
     "Alert": ("notification.toolkit.fluxcd.io/v1", "notification.toolkit.fluxcd.io/v1beta3"),
     "Receiver": ("notification.toolkit.fluxcd.io/v1",),
 }
@@ -148,15 +148,15 @@ def _read_listeners(cluster: Cluster) -> tuple[list[Object], list[str]]:
     """Return Flux's Alerts and Receivers, and the kinds that could not be listed."""
     objects: list[Object] = []
     unreadable = []
-    for kind, versions in _EVENT_VERSIONS.items():
+    for kind, versions in EVENT_VERSIONS.items():
         try:
-            objects += _list_served(cluster, kind, *versions) or ()
+            objects += list_served(cluster, kind, *versions) or ()
         except ClusterUnavailable:
             unreadable.append(kind)
     return objects, unreadable
 
 
-def _list_served(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:
+def list_served(cluster: Cluster, kind: str, *versions: str) -> tuple[Object, ...] | None:
     """Return None if the cluster does not have the kind."""
     for version in versions:
         with suppress(NotServed):

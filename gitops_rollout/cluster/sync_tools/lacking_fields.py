@@ -13,7 +13,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import Refusal
 from gitops_rollout.cluster.observe.fields.managers import Path, format_path
-from gitops_rollout.cluster.sync_tools.edits import _HELM_MANAGERS, _MANAGERS
+from gitops_rollout.cluster.sync_tools.edits import HELM_MANAGERS, SYNC_MANAGERS
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OldOwner, OwnerState
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.passthrough.reference_index import key_of
@@ -67,7 +67,7 @@ def _list_lacking(manifest: Object, live: Object, cluster: Applier) -> list[str]
     entries = [
         mapping(entry)
         for entry in sequence(at(live, "metadata", "managedFields"))
-        if at(entry, "manager") in (*_HELM_MANAGERS, *_MANAGERS.values()) and not at(entry, "subresource")
+        if at(entry, "manager") in (*HELM_MANAGERS, *SYNC_MANAGERS.values()) and not at(entry, "subresource")
     ]
     if not _list_paths(entries, live, manifest):
         return []

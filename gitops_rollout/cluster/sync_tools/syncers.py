@@ -19,7 +19,7 @@ from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.ports import Cluster
 from gitops_rollout.rollout.state.facts import SyncState
 from gitops_rollout.rollout.state.followed_service import FollowedService
-from gitops_rollout.source.sync_folders import _IN_CLUSTER, _target_cluster
+from gitops_rollout.source.sync_folders import IN_CLUSTER, target_cluster
 from gitops_rollout.source.sync_overlays import list_sources
 
 KUSTOMIZATION, HELM_RELEASE, GIT_REPOSITORY = "Kustomization", "HelmRelease", "GitRepository"
@@ -77,7 +77,7 @@ class Syncer:
             path.removeprefix(root).lstrip("/")
             for own_branch, path in self.folders
             if f"{path}/".startswith(f"{root}/")
-            and _may_be_equal(own_branch, branch)
+            and may_be_equal(own_branch, branch)
             and not self.reads_elsewhere
         ]
 
@@ -87,7 +87,7 @@ class Syncer:
             return False
         paths = self.paths_below(root, branch)
         return any(fnmatchcase(path, pattern) for path in paths for pattern in _FOLDER_PATTERNS) or (
-            any(_may_be_equal(own_branch, branch) for own_branch, _ in self.folders)
+            any(may_be_equal(own_branch, branch) for own_branch, _ in self.folders)
             and any(name.kind == "ControllerRevision" and name in published for name in self.objects or ())
         )
 
@@ -167,7 +167,7 @@ def _narrow_to_pipeline(
     own = {
         name: syncer
         for name, syncer in syncers.items()
-        if syncer.paths_below(output.root, output.branch) and _may_read(syncer, output.url)
+        if syncer.paths_below(output.root, output.branch) and may_read(syncer, output.url)
     }
     destinations |= {
         syncer.destination
@@ -180,7 +180,7 @@ def _narrow_to_pipeline(
     }
 
 
-def _may_read(syncer: Syncer, url: str) -> bool:
+def may_read(syncer: Syncer, url: str) -> bool:
     """Compare only the ends of the paths: the tool may reach the same repository at another address."""
     ours, *theirs = (
         f"/{repository_id(each).partition('/')[2]}" for each in (url, *filter(None, syncer.urls))
@@ -275,7 +275,7 @@ def _normalize_path(path: Json) -> str:
     return posixpath.normpath(text(path).lstrip("/"))
 
 
-def _may_be_equal(branch: str, other: str) -> bool:
+def may_be_equal(branch: str, other: str) -> bool:
     return branch == other or not (branch and other)
 
 
@@ -317,7 +317,7 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
         if not has_left_git and not entry.get("hook"):
             resource, version = parse_resource(entry)
             objects[resource] = version
-    destination = _target_cluster(live)
+    destination = target_cluster(live)
     return Syncer(
         name,
         live,
@@ -326,10 +326,10 @@ def _read_application(name: ObjectName, live: Object) -> Syncer:
             for source in sources
         ),
         objects if at(live, "status", "resources") is not None else None,
-        is_local=destination == _IN_CLUSTER,
+        is_local=destination == IN_CLUSTER,
         error=_quote(name, _application_error(live)),
         urls=tuple(text(at(source, "repoURL")) for source in sources),
-        destination="" if destination == _IN_CLUSTER else destination,
+        destination="" if destination == IN_CLUSTER else destination,
     )
 
 

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.observe.fields.managers import managers_of
-from gitops_rollout.cluster.sync_tools.edits import _MANAGERS
+from gitops_rollout.cluster.sync_tools.edits import SYNC_MANAGERS
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, is_skipped, is_skipped_by_hand_over
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, tool_object
 from gitops_rollout.output.object_names import ObjectName
@@ -44,6 +44,6 @@ def describe_unretired(owner: OldOwner) -> str:
 
 
 def _is_stopped_in_git(live: Object) -> bool:
-    is_declared = not {*_MANAGERS.values()}.isdisjoint(managers_of(live, ("spec", "suspend")))
+    is_declared = not {*SYNC_MANAGERS.values()}.isdisjoint(managers_of(live, ("spec", "suspend")))
     is_suspended = is_declared and at(live, "spec", "suspend") is True
     return is_suspended or (is_skipped(live) and not is_skipped_by_hand_over(live))

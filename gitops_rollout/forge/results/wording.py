@@ -8,7 +8,7 @@ from typing import assert_never
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.gates.text.pull_request_body import MAX_BODY_CHARS
-from gitops_rollout.gates.text.rollback_notice import _MAX_CAUSE, describe_setback, quote
+from gitops_rollout.gates.text.rollback_notice import MAX_CAUSE, describe_setback, quote
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.report.pass_report import WorkloadReport
@@ -84,7 +84,7 @@ def _hash_words(message: str) -> str:
 def describe_start_error(pod: ObservedPod, subject: str) -> str:
     heading, fault = ("Pod down", "has stopped") if has_ended(pod) else ("Cannot start", "does not start")
     return (
-        f"**{heading}:** {subject} has a pod that {fault}: {quote(str(pod.start_error), _MAX_CAUSE)}. "
+        f"**{heading}:** {subject} has a pod that {fault}: {quote(str(pod.start_error), MAX_CAUSE)}. "
         "If that lasts, the revision is rolled back. To stop it now, comment `/rollout abort`."
     )
 
@@ -105,7 +105,7 @@ def describe_progress(kind: Kind, state: State, subject: str, obstacle: str) -> 
     position = f"{subject} is at step {number} of {len(names)}{traffic}"
     if state.accepted.parsed_policy.suspend and not has_given_up_capacity(kind, state):
         obstacle = "the policy suspends it"
-    reason = quote(obstacle, _MAX_CAUSE)
+    reason = quote(obstacle, MAX_CAUSE)
     status = f"**Held:** {position}: {reason}" if obstacle else f"**In progress:** {position}"
     return f"{status}. To stop it, comment `/rollout abort`."
 

@@ -53,7 +53,7 @@ from gitops_rollout.gates.text.what_changes_section import (
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.commit_message import shorten_line
 from gitops_rollout.revision.describe import describe_revision_by_id
-from gitops_rollout.rollout.phases.timing import _waking_wait
+from gitops_rollout.rollout.phases.timing import waking_wait
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import REPLICAS, Gate, is_automatic
 from gitops_rollout.rollout.state.origin import as_requested, grouping_commit
@@ -190,7 +190,7 @@ def _outage_notices(context: GateContext, gate: Gate) -> Iterator[str]:
     state = context.state
     if begins_downtime(state, gate):
         yield f"{DOWNTIME_PREFIX}{describe_downtime(context)}"
-    if wait := _waking_wait(context.kind, state, gate):
+    if wait := waking_wait(context.kind, state, gate):
         yield (
             f"{WARNING_PREFIX}nothing runs until you merge this. Stable starts instead if you decline it, or "
             f"after {format_duration(int(wait.total_seconds()))}; a new gate then follows"

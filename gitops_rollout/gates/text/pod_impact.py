@@ -48,10 +48,10 @@ def describe_moved_pods(key: WorkloadKey, context: GateContext, gate: Gate) -> s
     total = format_pods_and_gpus(*sum_pods_and_gpus(restarting))
     this_step = describe_step_restarts(context, gate) or total
     whole = "" if this_step == total else f" (whole rollout: {total})"
-    return f"restarts {this_step}{_describe_scaling(context.impact)}{outcome}{whole}"
+    return f"restarts {this_step}{describe_scaling(context.impact)}{outcome}{whole}"
 
 
-def _describe_scaling(impact: Impact) -> str:
+def describe_scaling(impact: Impact) -> str:
     """Return a suffix with the pods that a new replica count adds or removes along with the restart."""
     scaled = [part for part in impact.components if part.verdict is Verdict.SCALE_ONLY]
     suffix = ""

@@ -75,7 +75,7 @@ def _object_name(key: WorkloadKey, context: GateContext) -> str:
     return routing.object_name(context.state, context.state.stable) or key.name
 
 
-def _describe_handover_command(key: WorkloadKey, name: str, spec_text: Object, gate: Gate) -> str:
+def describe_handover_command(key: WorkloadKey, name: str, spec_text: Object, gate: Gate) -> str:
     manifest = _handover_manifest(key, name, spec_text, gate)
     return f"echo '{manifest}' | kubectl apply --server-side --field-manager={_HANDOVER} -f -"
 

@@ -14,7 +14,7 @@ from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.model import Rejected, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 
-_MAX_CAUSE = 700
+MAX_CAUSE = 700
 """Room for a pod's name and the kubelet's message, which ends in the cause."""
 _CONTACT = re.compile(r" [<(].*")
 """The address or link that follows a person's name."""
@@ -47,7 +47,7 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
     if not is_abandoning_candidate(state):
         return f"to {version}, requested{by}{reason}" if state.held else f"the source returns to {version}"
     if rejected is not None and rejected.why == "failed":
-        return f"{version} failed: {quote(_describe_failure(rejected), _MAX_CAUSE)}"
+        return f"{version} failed: {quote(describe_failure(rejected), MAX_CAUSE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
     if state.is_postponed:
@@ -60,12 +60,12 @@ def describe_setback(attempt: AttemptRecord) -> str:
     rejected, step = attempt.rejection, attempt.last.published.step
     where = f" at step {quote(step)}" if step and not attempt.last.abort.has_restored else ""
     if rejected is not None and rejected.why == "failed":
-        return f"failed{where}: {quote(_describe_failure(rejected), _MAX_CAUSE)}"
+        return f"failed{where}: {quote(describe_failure(rejected), MAX_CAUSE)}"
     by = _by_user(attempt.ordered_by)
     return f"was aborted{where}{by}" + (f": {quote(attempt.reason)}" if attempt.reason else "")
 
 
-def _describe_failure(rejected: Rejected) -> str:
+def describe_failure(rejected: Rejected) -> str:
     """Return why a revision failed, as a clause that can follow a colon.
 
     `unhealthy` is stored without its subject. `said` is a check with its evidence, or a whole clause.

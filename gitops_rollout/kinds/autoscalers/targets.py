@@ -17,19 +17,19 @@ from gitops_rollout.kinds.values import read_count, without
 
 HPA = "HorizontalPodAutoscaler"
 SCALED_OBJECT = "ScaledObject"
-_HTTP_SCALED_OBJECT = "HTTPScaledObject"
+HTTP_SCALED_OBJECT = "HTTPScaledObject"
 API_VERSIONS = {
     HPA: "autoscaling/v2",
     SCALED_OBJECT: "keda.sh/v1alpha1",
-    _HTTP_SCALED_OBJECT: "http.keda.sh/v1alpha1",
+    HTTP_SCALED_OBJECT: "http.keda.sh/v1alpha1",
     "AutoscalingPolicy": "workload.serving.volcano.sh/v1alpha1",
     "AutoscalingPolicyBinding": "workload.serving.volcano.sh/v1alpha1",  # up to Kthena v0.4
 }
 """The kinds of autoscaler, each with the API version in which it is read from a cluster."""
 _VERTICAL = "VerticalPodAutoscaler"
-_FOLLOWING_KINDS = (*API_VERSIONS, _VERTICAL)
+FOLLOWING_KINDS = (*API_VERSIONS, _VERTICAL)
 """The kinds whose target follows a workload from one revision's object to the next."""
-_KEDA_KINDS = (SCALED_OBJECT, _HTTP_SCALED_OBJECT)
+KEDA_KINDS = (SCALED_OBJECT, HTTP_SCALED_OBJECT)
 ADAPTER = "DynamoGraphDeploymentScalingAdapter"
 FOLLOWS = "gitops-rollout.io/follows"
 """The annotation with the workload, as KIND/NAME, for which a Service's selector is rewritten."""
@@ -84,15 +84,15 @@ def find_targets(autoscaler: Object) -> Iterator[Target]:
             path,
             text(at(reference, "namespace")),
             # Kthena's autoscaler assumes a ModelServing, and Kubernetes and KEDA a Deployment.
-            text(at(reference, "kind")) or ("Deployment" if kind in (HPA, *_KEDA_KINDS) else "ModelServing"),
+            text(at(reference, "kind")) or ("Deployment" if kind in (HPA, *KEDA_KINDS) else "ModelServing"),
             name,
             scales_roles,
             read_count(at(section, *low), 0),
-            maximum if isinstance(maximum, int) else _KEDA_MAXIMUM if kind in _KEDA_KINDS else None,
+            maximum if isinstance(maximum, int) else _KEDA_MAXIMUM if kind in KEDA_KINDS else None,
         )
 
 
-def _find_followed(autoscaler: Object) -> Iterator[Target]:
+def find_followed(autoscaler: Object) -> Iterator[Target]:
     """Also yield the target of a VerticalPodAutoscaler. Like one that scales roles, it sets no count."""
     yield from find_targets(autoscaler)
     if autoscaler.get("kind") == _VERTICAL:
@@ -112,7 +112,7 @@ def _iter_references(spec: Json) -> Iterator[tuple[Path, Json, bool]]:
 
 
 def _limit_fields(kind: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    if kind == _HTTP_SCALED_OBJECT:
+    if kind == HTTP_SCALED_OBJECT:
         return ("replicas", "min"), ("replicas", "max")
     if kind == SCALED_OBJECT:
         return ("minReplicaCount",), ("maxReplicaCount",)

@@ -14,7 +14,7 @@ from gitops_rollout.kinds.deployment import manifest
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.protocol import CheckResult
 from gitops_rollout.kinds.validation import pod_creation, pod_templates
-from gitops_rollout.kinds.validation.names import LABEL_LENGTH, _workload_stem, check_object_identity
+from gitops_rollout.kinds.validation.names import LABEL_LENGTH, check_object_identity, workload_stem
 from gitops_rollout.kinds.validation.pod_templates import CONTAINER_FIELDS, PodTemplate
 from gitops_rollout.kinds.validation.policy_rules import check_unused_settings
 from gitops_rollout.kinds.validation.upstream import UpstreamRules, webhook_problem
@@ -215,7 +215,7 @@ def check_policy(name: str, policy: Policy) -> Iterator[Problem]:
     elif not policy.renames_graph:
         message = f"with Parallel, {renaming}. To accept that, write renames: Accepted"
         yield problem("strategy", "POLICY_INVALID", message)
-    if _workload_stem(name) is not None:
+    if workload_stem(name) is not None:
         yield problem(
             "workload", "POLICY_INVALID", f"only a rollout may choose a name like {name}; rename it"
         )

@@ -18,7 +18,7 @@ from gitops_rollout.kinds.deployment.check import check_deployment, check_policy
 from gitops_rollout.kinds.deployment.manifest import COMPONENT, template_of
 from gitops_rollout.kinds.deployment.observer import DeploymentObserver
 from gitops_rollout.kinds.guarantees import ControllerGuarantees, OrdinalScope
-from gitops_rollout.kinds.modelserving.observation.pod_labels import _declared_ports, find_server_container
+from gitops_rollout.kinds.modelserving.observation.pod_labels import declared_ports, find_server_container
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
 from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
@@ -27,7 +27,7 @@ from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, CheckResult, Kind, P
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.revision.diff import diff_by_path, flatten
 from gitops_rollout.kinds.single_count import SingleCountObjects
-from gitops_rollout.kinds.validation.names import _SUFFIXED_OBJECT, _suffixed_object_name
+from gitops_rollout.kinds.validation.names import SUFFIXED_OBJECT, suffixed_object_name
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.kinds.values import count_pod_gpus, problem, read_count, without
 from gitops_rollout.semantics.changes import find_changes
@@ -46,7 +46,7 @@ class _ParallelDeployments(SingleCountObjects):
         def is_free(name: str) -> bool:
             return self.scope(key.namespace, name) not in others
 
-        return _suffixed_object_name(key, digest, is_free, _MAX_NEW_NAME)
+        return suffixed_object_name(key, digest, is_free, _MAX_NEW_NAME)
 
     def with_name(self, value: Object, name: str) -> Object:
         return manifest.with_owner_label(value, name)
@@ -95,7 +95,7 @@ class DeploymentKind(Kind):
         return manifest.revision_form(text)
 
     def is_revision_name(self, name: str) -> bool:
-        return _SUFFIXED_OBJECT.fullmatch(name) is not None
+        return SUFFIXED_OBJECT.fullmatch(name) is not None
 
     def components(self, text: Object) -> Mapping[str, Json]:
         return {COMPONENT: self.canonical(text)}
@@ -152,7 +152,7 @@ class DeploymentKind(Kind):
         return Endpoint(
             {**own, OWNER_LABEL: name},
             labels,
-            _declared_ports(template),
+            declared_ports(template),
             OWNER_LABEL,
             frozenset(),
             object_per_revision=True,

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.metrics.engines import Engine, _containers
+from gitops_rollout.api.metrics.engines import Engine, find_containers
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision.command_lines import _read_server, _Server
+from gitops_rollout.kinds.revision.command_lines import ServerCommand, read_server
 from gitops_rollout.kinds.revision.shared_cache import KV_CACHE_SHARED, describe_cache_conflict
 
 CLIENTS_AFFECTED = "CLIENTS_AFFECTED"
@@ -49,8 +49,8 @@ def predict_client_changes(old_text: Object, new_text: Object) -> tuple[ClientCh
     return (*shared, *_compare_names(old, new), *_compare_context(old, new), *_compare_features(old, new))
 
 
-def _list_servers(spec_text: Object) -> list[_Server]:
-    servers = map(_read_server, _containers(spec_text))
+def _list_servers(spec_text: Object) -> list[ServerCommand]:
+    servers = map(read_server, find_containers(spec_text))
     # A frontend or a sidecar may share the engine's image.
     return [
         server
@@ -61,7 +61,7 @@ def _list_servers(spec_text: Object) -> list[_Server]:
     ]
 
 
-def _compare_names(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
+def _compare_names(old: Sequence[ServerCommand], new: Sequence[ServerCommand]) -> Iterator[ClientChange]:
     if any(server.names is None for server in new):
         return
     before = [*dict.fromkeys(name for server in old for name in server.names or ())]
@@ -85,7 +85,7 @@ def _show(names: Sequence[str]) -> str:
     return first_few([mask_text(name.partition("?")[0])[:100] for name in names])
 
 
-def _compare_context(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
+def _compare_context(old: Sequence[ServerCommand], new: Sequence[ServerCommand]) -> Iterator[ClientChange]:
     before = min(filter(None, (server.context for server in old)), default=0)
     after = min(filter(None, (server.context for server in new)), default=0)
     if 0 < after < before:
@@ -97,7 +97,7 @@ def _compare_context(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator
         yield ClientChange(f"the context is limited to {after} tokens, so longer prompts fail", context=after)
 
 
-def _compare_features(old: Sequence[_Server], new: Sequence[_Server]) -> Iterator[ClientChange]:
+def _compare_features(old: Sequence[ServerCommand], new: Sequence[ServerCommand]) -> Iterator[ClientChange]:
     parses = [_combine([server.parses_reasoning for server in side]) for side in (old, new)]
     thought, thinks = (max(server.thinking or "" for server in side) for side in (old, new))
     if any(server.thinking is None for server in (*old, *new)):

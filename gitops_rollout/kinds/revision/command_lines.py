@@ -30,7 +30,7 @@ _TEMPLATE_FLAGS = ("--default-chat-template-kwargs", "--chat-template-kwargs")
 
 
 @dataclass(frozen=True, slots=True)
-class _Server:
+class ServerCommand:
     """One container's command line. A property is None if the spec does not show it."""
 
     engine: Engine | None
@@ -170,7 +170,7 @@ def _is_value(word: str) -> bool:
     return word[0] not in "-;&|>\n"
 
 
-def _read_server(container: Mapping[str, Json]) -> _Server:
+def read_server(container: Mapping[str, Json]) -> ServerCommand:
     variables = {text(at(each, "name")): text(at(each, "value")) for each in sequence(container.get("env"))}
     line = " ".join(map(text, (*sequence(container.get("command")), *sequence(container.get("args")))))
     line = expand_variables(_COMMENT.sub(r"\1", line), variables)
@@ -179,4 +179,4 @@ def _read_server(container: Mapping[str, Json]) -> _Server:
         flag, _, value = word.partition("=")
         words += filter(None, (flag.replace("_", "-"), value)) if word.startswith("--") else [word]
     imports_variables = any(at(each, "configMapRef") for each in sequence(container.get("envFrom")))
-    return _Server(infer_engine(dict(container)), tuple(words), variables, imports_variables)
+    return ServerCommand(infer_engine(dict(container)), tuple(words), variables, imports_variables)

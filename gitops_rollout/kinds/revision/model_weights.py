@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
-from gitops_rollout.kinds.revision.command_lines import _read_server, _Server
+from gitops_rollout.kinds.revision.command_lines import ServerCommand, read_server
 
 _VARIANTS = ("--revision", "--quantization", "--hf-file")
 _SOURCES = ("-hf", "--hf-repo", "--model-id", "--model-url", "pull", "download")
@@ -24,10 +24,10 @@ def list_weights(spec_text: Object) -> set[str]:
     return found
 
 
-def list_programs(value: Json) -> Iterator[_Server]:
+def list_programs(value: Json) -> Iterator[ServerCommand]:
     """Yield the command line of each container, including those that only download a model."""
     fields = mapping(value)
     if fields.keys() & {"image", "command", "args"}:
-        yield _read_server(fields)
+        yield read_server(fields)
     for member in (*fields.values(), *sequence(value)):
         yield from list_programs(member)

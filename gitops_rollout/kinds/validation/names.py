@@ -22,7 +22,7 @@ _MAX_NAME_ATTEMPTS = 16
 
 REVISION_OBJECT = re.compile(r"r[0-9a-f]{10}(?:-(.+))?")
 """The name of a revision's own object under the Parallel strategy."""
-_SUFFIXED_OBJECT = re.compile(r"(.+)-r[0-9a-f]{10}")
+SUFFIXED_OBJECT = re.compile(r"(.+)-r[0-9a-f]{10}")
 _DNS_1035 = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?", re.ASCII)
 _DNS_1123 = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?", re.ASCII)
 _LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?", re.ASCII)
@@ -81,7 +81,7 @@ def revision_object_name(
     return ""
 
 
-def _suffixed_object_name(key: WorkloadKey, digest: str, is_free: Callable[[str], bool], limit: int) -> str:
+def suffixed_object_name(key: WorkloadKey, digest: str, is_free: Callable[[str], bool], limit: int) -> str:
     """Return the name of `revision_object_name` with the hash at its end."""
 
     def turn(name: str) -> str:
@@ -92,15 +92,15 @@ def _suffixed_object_name(key: WorkloadKey, digest: str, is_free: Callable[[str]
     return name and turn(name)
 
 
-def _workload_stem(name: str) -> str | None:
+def workload_stem(name: str) -> str | None:
     """Return the part of its workload's name that a revision's object has; None for any other name."""
-    match = REVISION_OBJECT.fullmatch(name) or _SUFFIXED_OBJECT.fullmatch(name)
+    match = REVISION_OBJECT.fullmatch(name) or SUFFIXED_OBJECT.fullmatch(name)
     return (match[1] or "") if match else None
 
 
 def may_be_revision_object(name: str, workload: str) -> bool:
     """Return whether a rollout could have chosen `name` for an object of a workload."""
-    stem = _workload_stem(name)
+    stem = workload_stem(name)
     return stem is not None and workload.startswith(stem)
 
 

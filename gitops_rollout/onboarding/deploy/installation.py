@@ -30,7 +30,7 @@ from gitops_rollout.onboarding.deploy.remote_access import (
 )
 from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for, render_secrets_script
 from gitops_rollout.onboarding.deploy.source_objects import (
-    _find_opted_in,
+    find_opted_in,
     keep_workloads_needing_labels,
     list_graph_namespaces,
     read_sources,
@@ -257,7 +257,7 @@ def _render_site(  # noqa: PLR0913
 
 def _render_monitoring(site: _Site, source: SourceFiles | None, notes: Notes) -> dict[str, str]:
     known = with_source_objects(site.facts, source, site.pipelines) if source else site.facts
-    opted_in = _find_opted_in(source, site.pipelines) if source else {}
+    opted_in = find_opted_in(source, site.pipelines) if source else {}
     files = service.render_monitoring(known, notes, opted_in=opted_in, parent=site.folder)
     checked = keep_workloads_needing_labels(known, source, site.pipelines) if source else known
     notes.to_do += [edit for monitor in find_monitors(checked) for edit in advise_on_labels(monitor)]

@@ -25,7 +25,7 @@ from gitops_rollout.onboarding.deploy.scrape_targets import (
     GRAPH_MONITOR,
     ROUTER_MONITOR,
     ScrapeTarget,
-    _describe_deployment,
+    describe_deployment,
     list_targets,
 )
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
@@ -70,11 +70,11 @@ def fit_monitor(name: str, known: ClusterFacts, notes: Notes) -> list[Json]:
     return rules
 
 
-def _build_monitor(
+def build_monitor(
     key: WorkloadKey, manifest: Object, known: ClusterFacts, notes: Notes, *, namespace: str
 ) -> Object | None:
     """Return one PodMonitor for all revisions of a Deployment; None if the user's monitors scrape it."""
-    target = _describe_deployment(key, manifest)
+    target = describe_deployment(key, manifest)
     rules, scraped = _fit([target], known, notes)
     if scraped:
         return None

@@ -74,7 +74,7 @@ def _describe_engine(key: WorkloadKey, manifest: Object, pod: PodLabels) -> Scra
     )
 
 
-def _describe_deployment(key: WorkloadKey, manifest: Object) -> ScrapeTarget:
+def describe_deployment(key: WorkloadKey, manifest: Object) -> ScrapeTarget:
     """Describe pods that need a monitor of their own, because no label is common to all such workloads."""
     (pod,) = exposure_of(manifest, key, NO_INJECTION).pods
     server = find_server_container(mapping(at(manifest, "spec", "template")))

@@ -9,7 +9,7 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.monitors import _build_monitor, fit_monitor
+from gitops_rollout.onboarding.deploy.monitors import build_monitor, fit_monitor
 from gitops_rollout.onboarding.deploy.pod_settings import PodSettings, list_urls
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.settings import Notes
@@ -174,7 +174,7 @@ def render_monitoring(
     }
     path = "/spec/ingress/0/from/0/namespaceSelector/matchLabels/kubernetes.io~1metadata.name"
     monitors = [
-        _build_monitor(key, manifest, cluster, notes, namespace=NAMESPACE)
+        build_monitor(key, manifest, cluster, notes, namespace=NAMESPACE)
         for key, manifest in (opted_in or {}).items()
     ]
     files = {f"{name_of(monitor)}.yaml": emit(monitor, sort=False) for monitor in monitors if monitor}

@@ -47,7 +47,7 @@ def keep_workloads_needing_labels(
     return replace(known, objects=(*(value for value in known.objects if kind_of(value) is None), *needing))
 
 
-def _find_opted_in(files: SourceFiles, pipelines: Sequence[Pipeline]) -> dict[WorkloadKey, Object]:
+def find_opted_in(files: SourceFiles, pipelines: Sequence[Pipeline]) -> dict[WorkloadKey, Object]:
     """Return the manifests that are workloads only because a RevisionRollout names them."""
     return {
         key: spec.text

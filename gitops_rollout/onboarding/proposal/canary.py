@@ -15,7 +15,7 @@ from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.strategy import UNLIMITED, Capacity, Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.cluster.observe.autoscalers import _belongs_to_keda
+from gitops_rollout.cluster.observe.autoscalers import belongs_to_keda
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
 from gitops_rollout.kinds.modelserving.guarantees import advise_on_role_updates
@@ -23,7 +23,7 @@ from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.onboarding.proposal import frontend, probe, steps
-from gitops_rollout.onboarding.proposal.checks import Checks, _explain_checks
+from gitops_rollout.onboarding.proposal.checks import Checks, explain_checks
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
 from gitops_rollout.onboarding.proposal.pickers import with_live_objects
 from gitops_rollout.onboarding.proposal.routes import Route, RouteFinder
@@ -35,7 +35,7 @@ from gitops_rollout.onboarding.proposal.service_routes import (
 )
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size
 from gitops_rollout.passthrough import selectors
-from gitops_rollout.passthrough.deployment_names import _find_targeting, warn_of_named_deployment
+from gitops_rollout.passthrough.deployment_names import find_targeting, warn_of_named_deployment
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.revision.record import NO_INJECTION, Revision
@@ -235,9 +235,7 @@ def _single_step(
     kind, servers = source.kinds[key.kind], source.passthrough.router_objects.servers
     declared = (text(at(servers[name], "spec", "inferenceEngine")) for name in finder.model_servers(spec))
     rolls_back = capabilities.observes and capabilities.has_metrics
-    checks, note = _explain_checks(
-        kind, spec, declared, capabilities.exported.get(key), rolls_back=rolls_back
-    )
+    checks, note = explain_checks(kind, spec, declared, capabilities.exported.get(key), rolls_back=rolls_back)
     has_autoscaler = any(_autoscalers(source, finder.cluster, key))
     is_autoscaled = has_autoscaler or key in capabilities._scaled
     planned = kind.planned_components(spec.text, spec.controls)
@@ -293,7 +291,7 @@ def _autoscalers(source: Source, cluster: ClusterFacts, key: WorkloadKey) -> Ite
     live = (
         (namespace_of(value), value)
         for value in cluster.of_kind(*targets.API_VERSIONS)
-        if not _belongs_to_keda(value)
+        if not belongs_to_keda(value)
     )
     for namespace, autoscaler in (*written, *live):
         for target in targets.find_targets(autoscaler):
@@ -426,7 +424,7 @@ def _rename_objections(
     source = forecast.source
     gateway = source.policy(key).policy.gateway
     yield from (warning.message for warning in forecast.warnings(key, source, renames=True, gateway=gateway))
-    yield from (problem.message for problem in _find_targeting(source, key).values())
+    yield from (problem.message for problem in find_targeting(source, key).values())
     written = {(found.kind, found.name) for found in source.passthrough if found.namespace == key.namespace}
     for kind, name in set(_autoscalers(source, cluster, key)) - written:
         yield f"{kind} {name} exists only in the cluster, so it cannot follow a new name. Commit it"

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
-from gitops_rollout.api.policy.strategy import _STOP_FIRST, Capacity, Strategy
+from gitops_rollout.api.policy.strategy import STOP_FIRST, Capacity, Strategy
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
@@ -18,7 +18,7 @@ from gitops_rollout.onboarding.proposal.canary import Canary, with_running_count
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
 from gitops_rollout.onboarding.proposal.steps import ProposedStep, Size, can_limit, surge_size
-from gitops_rollout.passthrough.deployment_names import _find_targeting
+from gitops_rollout.passthrough.deployment_names import find_targeting
 from gitops_rollout.rollout.strategies.parallel.downtime import undividable_workers
 from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
 from gitops_rollout.source.lint.capacity import WITH_DOWNTIME
@@ -50,7 +50,7 @@ def fit_capacity(
     return _with_note(stopping, "Capacity: stable stops first, so nothing serves while a new revision loads.")
 
 
-def _avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitted: Canary) -> Canary:
+def avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitted: Canary) -> Canary:
     """Return `fitted`, unless stable's pods are in the way of new ones, and stopping them first helps."""
     if not canary.is_parallel or fitted.capacity.accepts_downtime:
         return fitted
@@ -81,12 +81,12 @@ def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> se
     forecast = StepForecast(policy, source.kinds[key.kind].under(Strategy.PARALLEL), source.specs[key])
     written = source.passthrough.neighbours(key.namespace).of_kind("PersistentVolumeClaim")
     claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) | dict(written)
-    targeting = () if canary.keeps_name else _find_targeting(source, key)
+    targeting = () if canary.keeps_name else find_targeting(source, key)
     return {*describe_obstacles(forecast, claims, _fits=canary.lacks_room is False), *targeting}
 
 
 def _stop_first(source: Source, canary: Canary) -> Canary:
-    stopping = replace(canary, capacity=_STOP_FIRST, steps=canary.steps[-1:], surge=Size(), lacks_room=False)
+    stopping = replace(canary, capacity=STOP_FIRST, steps=canary.steps[-1:], surge=Size(), lacks_room=False)
     objects = source.kinds[canary.key.kind].under(Strategy.RECREATE).parallel
     return replace(stopping, keeps_name=objects is not None and objects.keeps_name())
 

@@ -58,10 +58,10 @@ def choose_checks(
     kind: Kind, spec: Spec, declared_engines: Iterable[str], *, rolls_back: bool
 ) -> Checks | None:
     """Return the checks that the spec suggests, or None. `declared_engines` come from ModelServers."""
-    return _explain_checks(kind, spec, declared_engines, None, rolls_back=rolls_back)[0]
+    return explain_checks(kind, spec, declared_engines, None, rolls_back=rolls_back)[0]
 
 
-def _explain_checks(
+def explain_checks(
     kind: Kind,
     spec: Spec,
     declared_engines: Iterable[str],

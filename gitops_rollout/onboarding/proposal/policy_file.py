@@ -13,7 +13,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.onboarding.proposal.canary import Canary
-from gitops_rollout.onboarding.proposal.probe import _STRICT_PROBE_CHECK, PROBE_CHECK
+from gitops_rollout.onboarding.proposal.probe import PROBE_CHECK, STRICT_PROBE_CHECK
 
 SOAK = "10m"
 _WIDTH = 100
@@ -90,7 +90,7 @@ def _probe_lines(canary: Canary) -> Iterator[str]:
     yield from _comment("Before any traffic, the service sends test requests to a pod of each revision.")
     yield from _comment("compareAnswers asks for a merge if the answers are sound, but unlike stable's.")
     compares_latency = canary.checks is not None and not canary.checks.remedy
-    check: Object = {**(_STRICT_PROBE_CHECK if compares_latency else PROBE_CHECK), "compareAnswers": True}
+    check: Object = {**(STRICT_PROBE_CHECK if compares_latency else PROBE_CHECK), "compareAnswers": True}
     allows_load = not (canary.is_autoscaled or canary.is_planned or canary.capacity.accepts_downtime)
     yield f"- {_flow({**check, 'loadTest': True} if allows_load and canary.route else check)}"
 

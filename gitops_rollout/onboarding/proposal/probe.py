@@ -11,7 +11,7 @@ from gitops_rollout.onboarding.proposal.routes import RouteFinder
 from gitops_rollout.traffic.kthena.selection import needs_prefill_partner, role_endpoints
 
 PROBE_CHECK: Object = {"preset": "probe", "onFailure": "Rollback"}
-_STRICT_PROBE_CHECK: Object = {"preset": "probe", "maxRatio": 2, "onFailure": "Rollback"}
+STRICT_PROBE_CHECK: Object = {"preset": "probe", "maxRatio": 2, "onFailure": "Rollback"}
 """For a policy that limits latencies relative to stable's, and would stop such a candidate later anyway."""
 _API_KEY = re.compile(r"--api-key|(VLLM|SGLANG|LLAMA)_API_KEY")
 _RUNTIME_ADAPTERS = re.compile(r"\bVLLM_ALLOW_RUNTIME_LORA_UPDATING\b")

@@ -23,7 +23,7 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
         more = len(lines) - _MAX_EVIDENCE
         yield "Taken", lines if more <= 0 else [*lines[:_MAX_EVIDENCE], f"{more} more are in -o json."]
     if proposal.left_out:
-        yield "Left out", [*_describe_left_out(proposal)]
+        yield "Left out", [*describe_left_out(proposal)]
     if proposal.assumed:
         yield "Assumed", [*proposal.assumed]
     has_pipelines = len({workload.pipeline for workload in proposal.workloads}) > 1
@@ -69,7 +69,7 @@ def _group_repeated(sections: list[tuple[str, str, list[str]]]) -> Iterator[tupl
     yield from shared.items()
 
 
-def _describe_left_out(proposal: Proposal) -> Iterator[str]:
+def describe_left_out(proposal: Proposal) -> Iterator[str]:
     """Name every workload, but each reason only once."""
     by_reason: dict[str, dict[str, list[str]]] = {}
     for workload in proposal.left_out:

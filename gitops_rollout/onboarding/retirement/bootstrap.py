@@ -16,7 +16,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     APPLICATION,
     KUSTOMIZATION,
     SyncTools,
-    _may_read,
+    may_read,
 )
 from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.deploy import shipped
@@ -36,7 +36,7 @@ def find_sync_file(builder: Builder, pipeline: Pipeline) -> str:
             continue
         values = [built.value for built in builder.read_file(file) if is_sync_tool_object(built.value)]
         for syncer in SyncTools({name_of(value, ""): value for value in values}).syncers.values():
-            if syncer.paths_below(output.root, output.branch) and _may_read(syncer, output.url):
+            if syncer.paths_below(output.root, output.branch) and may_read(syncer, output.url):
                 return file
     return ""
 

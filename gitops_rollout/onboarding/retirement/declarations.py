@@ -7,7 +7,7 @@ from functools import cached_property
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.sync_tools.owners import find_parent
-from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, SyncTools, _may_be_equal, _may_read
+from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, SyncTools, may_be_equal, may_read
 from gitops_rollout.onboarding.policies import OVERLAY_FOLDER
 from gitops_rollout.onboarding.proposal.layout import contains, sample_rank
 from gitops_rollout.onboarding.retirement.stopping import NotRetired
@@ -41,13 +41,13 @@ class Declarations:
         """Return the folders of the source branch that a live object applies."""
         syncer = self.tools.syncers.get(name)
         source = self.pipeline.source
-        if syncer is None or name.kind == APPLICATION_SET or not _may_read(syncer, source.url):
+        if syncer is None or name.kind == APPLICATION_SET or not may_read(syncer, source.url):
             return []
         targets = []
         for fields, (branch, _) in zip(list_sources(syncer.live), syncer.folders, strict=False):
             folder = resolve_path("", text(fields.get("path"))) or ""
             is_folder = "path" in fields or "sourceRef" in fields
-            if is_folder and _may_be_equal(branch, source.branch):
+            if is_folder and may_be_equal(branch, source.branch):
                 targets.append(Target(self.builder, syncer.live, "", fields, folder))
         return [target for target in targets if target.entries]
 

@@ -17,7 +17,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     HELM_RELEASE,
     KUSTOMIZATION,
     SyncTools,
-    _may_read,
+    may_read,
 )
 from gitops_rollout.cluster.sync_tools.unretired import list_unretired
 from gitops_rollout.onboarding.retirement import stopping
@@ -27,7 +27,7 @@ from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.stopping import NotRetired
 from gitops_rollout.onboarding.retirement.waiters import find_blocked_waiter
 from gitops_rollout.onboarding.survey import SourceFiles
-from gitops_rollout.onboarding.synced.builds import Builder, Built, _is_included
+from gitops_rollout.onboarding.synced.builds import Builder, Built, is_file_included
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS, SyncHold
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
@@ -267,7 +267,7 @@ class Retirer:
         running = {
             name: syncer
             for name, syncer in syncers.items()
-            if _may_read(syncer, source.url)
+            if may_read(syncer, source.url)
             and not syncer.reads_output(output.root, output.branch, ())
             and all(owner.name != name for owner in stopped)
         }
@@ -291,7 +291,7 @@ class Retirer:
                 is_listed = target.folder in self._builder.kustomizations
                 is_read = self._read_by_pipeline & {target.folder, *target.entries}
                 is_local = not self._tools.syncers[ancestor].destination
-                is_included = _is_included(filename, mapping(target.source.get("directory")))
+                is_included = is_file_included(filename, mapping(target.source.get("directory")))
                 if is_local and is_included and not is_read and not declarations.is_shared(target.folder):
                     listing = self._builder.kustomization_file(target.folder) if is_listed else ""
                     yield target.syncer, posixpath.join(target.folder, filename), listing

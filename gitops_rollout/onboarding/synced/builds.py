@@ -19,7 +19,7 @@ from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.flux_scalars import find_flux_differences
-from gitops_rollout.source.helm.objects import _flatten
+from gitops_rollout.source.helm.objects import flatten_list
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.folders import Kustomizations, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, read_kustomization
@@ -28,7 +28,7 @@ from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.sync_overlays import edit_in_place, translate_edits
 from gitops_rollout.source.workload_mentions import read_manifest_like
 
-_SEPARATOR = re.compile(r"^(?=---\s)", re.MULTILINE)
+DOCUMENT_SEPARATOR = re.compile(r"^(?=---\s)", re.MULTILINE)
 _KIND = re.compile(r"^[^#\n]*\bkind\b", re.MULTILINE)
 
 
@@ -88,7 +88,7 @@ class Builder:
         prefix = posixpath.join(folder, "")
         files = [path for path in self.contents if path.startswith(prefix) and b"kind" in self.contents[path]]
         if directory is not None:
-            return [path for path in files if _is_included(path.removeprefix(prefix), directory)]
+            return [path for path in files if is_file_included(path.removeprefix(prefix), directory)]
         inner = {path: None for path in self.kustomizations if contains(folder, path)}
         return sorted(path for path in (*files, *inner) if not is_within(path, inner))
 
@@ -112,14 +112,14 @@ class Builder:
 
     def split(self, path: str) -> Iterator[tuple[str, Object]]:
         """Yield the text and the value of each document of a file. An unreadable one has an empty value."""
-        for part in _SEPARATOR.split(self.read_text(path)):
+        for part in DOCUMENT_SEPARATOR.split(self.read_text(path)):
             value: Object = {}
             with suppress(Unreadable, IndexError):
                 value = mapping(load(part.encode(), self._parser.limits)[0].value)
             yield part, value
 
     def read_file(self, path: str) -> list[Built]:
-        values = (mapping(value) for _, document in self.split(path) for value in _flatten(document))
+        values = (mapping(value) for _, document in self.split(path) for value in flatten_list(document))
         return [Built(path, value) for value in values if text(at(value, "metadata", "name"))]
 
     def is_read_otherwise_by_flux(self, path: str) -> bool:
@@ -211,7 +211,9 @@ class Builder:
 
     def _split_patch(self, patch: Json, folder: str) -> list[Json]:
         """Return a kustomization's patch as it is, or an inline patch for each of its several documents."""
-        parts = [part for part in _SEPARATOR.split(self._read_patch(patch, folder)) if _KIND.search(part)]
+        parts = [
+            part for part in DOCUMENT_SEPARATOR.split(self._read_patch(patch, folder)) if _KIND.search(part)
+        ]
         if len(parts) <= 1 or at(patch, "target"):
             return [patch]
         rest = {name: value for name, value in mapping(patch).items() if name != "path"}
@@ -233,7 +235,7 @@ class Builder:
         return implied | mapping(patch)
 
 
-def _is_included(path: str, directory: Object) -> bool:
+def is_file_included(path: str, directory: Object) -> bool:
     def matches(patterns: str) -> bool:
         start, _, rest = patterns.partition("{")
         choices, _, end = rest.partition("}")

@@ -23,19 +23,19 @@ from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.helm.archives import Chart, iter_files
-from gitops_rollout.source.helm.capabilities import _list_mentioned_apis
+from gitops_rollout.source.helm.capabilities import list_mentioned_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart, resolve_path
 from gitops_rollout.source.helm.runner import ChartInput
 from gitops_rollout.source.model_servers import list_servers, mentions_engine
-from gitops_rollout.source.sync_folders import _target_namespace
+from gitops_rollout.source.sync_folders import target_namespace
 
 _COMMON_APIS = {
     "gateway.networking.k8s.io/v1": ("HTTPRoute", "GRPCRoute"),
     "monitoring.coreos.com/v1": ("ServiceMonitor", "PodMonitor", "PrometheusRule"),
 }
 """Charts often test for these. Any other API that matters gets the warning HELM_API_MISSING."""
-_COMMON_API_VERSIONS = [
+COMMON_API_VERSIONS = [
     name for api, kinds in _COMMON_APIS.items() for name in (api, *(f"{api}/{kind}" for kind in kinds))
 ]
 
@@ -58,7 +58,7 @@ def serves_model(target: Target, release: Object) -> bool:
         values += [f"image: {at(entry, 'value')}" for entry in sequence(at(values[0], "parameters"))]
         for file in map(text, sequence(at(values[0], "valueFiles"))):
             path = resolve_path(chart, "/" + file.partition("/")[2] if file.startswith("$") else file)
-            values.append(_load(builder, path or ""))
+            values.append(load_document(builder, path or ""))
     else:
         chart = find_local_chart(release)
         beside = [built.value for built in target.objects]
@@ -80,7 +80,7 @@ def find_local_chart(release: Object) -> str:
     return (resolve_path("", text(at(chart, "chart"))) or "") if is_local else ""
 
 
-def _find_local_releases(builder: Builder) -> dict[tuple[str, str], str]:
+def find_local_releases(builder: Builder) -> dict[tuple[str, str], str]:
     """Map the file and the name of each HelmRelease to its chart, if this repository has that."""
     releases = (
         built for built in builder.search("GitRepository", "HelmRelease") if not sample_rank(built.file)
@@ -109,11 +109,11 @@ def is_verified(origin: Built, source: Built | None) -> bool:
 def chart_serves_model(builder: Builder, chart: str) -> bool:
     names = [
         text(at(entry, "name"))
-        for entry in sequence(at(_load(builder, f"{chart}/Chart.yaml"), "dependencies"))
+        for entry in sequence(at(load_document(builder, f"{chart}/Chart.yaml"), "dependencies"))
     ]
     prefix = posixpath.join(chart, "")
     contents = [content for path, content in builder.contents.items() if path.startswith(prefix)]
-    values = [_load(builder, f"{chart}/values.yaml")]
+    values = [load_document(builder, f"{chart}/values.yaml")]
     values += [
         raw.decode(errors="replace") for raw in contents if b"containers:" in raw and mentions_engine(raw)
     ]
@@ -145,7 +145,7 @@ class ReleaseWriter:
         namespace = key.namespace
         if key.kind == "Application":
             reference["file"] = f"/{origin.file}"
-            namespace = _target_namespace(origin.value)
+            namespace = target_namespace(origin.value)
         if source is not None and source.file:
             reference["sourceFile"] = f"/{source.file}"
         if is_verified(origin, source):
@@ -193,7 +193,7 @@ class ReleaseWriter:
         ):
             versions[-1]["version"] = installed
         pins = {text(pin["name"]): pin for pin in versions}
-        tested = {"/".join(api.split("/")[:2]) for api in _list_mentioned_apis(ChartInput(chart, ()))}
+        tested = {"/".join(api.split("/")[:2]) for api in list_mentioned_apis(ChartInput(chart, ()))}
         served = {*self.cluster.served, *self.cluster.forbidden}
         apis: list[Json] = []
         for api, kinds in _COMMON_APIS.items():
@@ -217,10 +217,10 @@ class ReleaseWriter:
 
     def _list_missing(self, survey: Survey) -> list[ChartRepository]:
         charts = (chart for located in survey.locate_releases().located for chart in located.remote_charts)
-        return _list_missing_repositories(self.builder, survey.pipeline.chart_repositories, charts)
+        return list_missing_repositories(self.builder, survey.pipeline.chart_repositories, charts)
 
 
-def _list_missing_repositories(
+def list_missing_repositories(
     builder: Builder, known: Iterable[ChartRepository], charts: Iterable[RemoteChart]
 ) -> list[ChartRepository]:
     allowed = tuple(f"{entry.url}/" for entry in known)
@@ -277,5 +277,5 @@ def _list_versions(chart: Chart) -> Iterator[Object]:
             yield {"name": alias or name, **versions}
 
 
-def _load(builder: Builder, path: str) -> Json:
+def load_document(builder: Builder, path: str) -> Json:
     return load_single_or_none(builder.contents.get(path.lstrip("/"), b""), Limits())

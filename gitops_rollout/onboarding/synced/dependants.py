@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.documents.text_edits import edit_document
 from gitops_rollout.kinds.values import without
-from gitops_rollout.onboarding.synced.builds import _SEPARATOR, Builder
+from gitops_rollout.onboarding.synced.builds import DOCUMENT_SEPARATOR, Builder
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold
 
@@ -15,7 +15,7 @@ WAITED_FOR = "gitops-rollout.io/waited-for"
 """The annotation that keeps the removed entries for `give-back`, as JSON by field."""
 
 
-def _remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -> str:
+def remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -> str:
     """Add the file without a hold's reference to `edits`, and return its path.
 
     It is empty unless exactly one document states the reference: a namesake may be another cluster's.
@@ -39,7 +39,7 @@ def _remove_reference(builder: Builder, hold: SyncHold, edits: dict[str, str]) -
     if len(found) != 1:
         return ""
     file, declared = found[0]
-    parts = _SEPARATOR.split(edits.get(file) or builder.read_text(file))
+    parts = DOCUMENT_SEPARATOR.split(edits.get(file) or builder.read_text(file))
     for index, (_, written) in enumerate(builder.split(file)):
         if written == declared:
             value = mapping(load_single_or_none(parts[index].encode()))

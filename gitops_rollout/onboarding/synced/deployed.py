@@ -12,7 +12,7 @@ from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
 from gitops_rollout.onboarding.synced.builds import Builder
-from gitops_rollout.onboarding.synced.charts import _find_local_releases, chart_serves_model
+from gitops_rollout.onboarding.synced.charts import chart_serves_model, find_local_releases
 from gitops_rollout.onboarding.synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, assume_target
 from gitops_rollout.passthrough.reference_index import key_of
@@ -50,7 +50,7 @@ class Deployed:
             or any(not target.file for target, _ in takeover.takes)
             or (bool(graph.gaps) and not takeover.judged)
         )
-        self._releases = _find_local_releases(graph.builder)
+        self._releases = find_local_releases(graph.builder)
         self._assumed = list(self._assume_targets(survey))
         takeover.add(self._assumed)
         self._left_out: list[LeftOut] = []
@@ -275,7 +275,7 @@ class Deployed:
         )
 
 
-def _list_further_sources(graph: SyncGraph, review: SyncReview) -> Iterator[Target]:
+def list_further_sources(graph: SyncGraph, review: SyncReview) -> Iterator[Target]:
     """Yield the folders that a rendered Application deploys beside its chart, if they need no overlay."""
     owners = (transfer.owner for transfer in review.transfers)
     titles = {title_of(owner) for owner in owners if review.source.find_rendered_origin(key_of(owner))}

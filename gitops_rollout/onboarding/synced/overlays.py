@@ -18,7 +18,7 @@ from gitops_rollout.semantics.flux_variables import has_expressions
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import _ONLY_RELEASES, REPLACES, add_edits, translate_edits
+from gitops_rollout.source.sync_overlays import ONLY_RELEASES, REPLACES, add_edits, translate_edits
 
 BUILD_FOLDER = "kustomize"
 """The overlay's kustomization is in this subfolder, so that releases and policies are plain files."""
@@ -89,7 +89,7 @@ class OverlayWriter:
         if not self._server_files <= {self._objects[key].file for key in parts.taken}:
             raise NotReproduced("a component adds it")
         if not parts.moved and self._can_stay(parts.taken):
-            return self._write(resources, parts.taken, parts.new_files, {_ONLY_RELEASES: "true"})
+            return self._write(resources, parts.taken, parts.new_files, {ONLY_RELEASES: "true"})
         folders = sorted(set(parts.folders))
         inputs = (builder.list_read([folder]) for folder in folders)
         has_own_folders = all(paths & self._server_files for paths in inputs)

@@ -24,9 +24,9 @@ from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.file_discovery import parent_folder
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt, read_kustomization
-from gitops_rollout.source.lint.manifests.sync_fields import Scope, _has_image, _has_target
+from gitops_rollout.source.lint.manifests.sync_fields import Scope, has_image, has_target
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_overlays import _PATCH_FIELDS
+from gitops_rollout.source.sync_overlays import PATCH_FIELDS
 
 _FOR_ALL_OBJECTS = (
     "namespace",
@@ -166,7 +166,7 @@ class Separation:
 
         # These entries fail once their object has left.
         patches = [
-            patch for name in _PATCH_FIELDS for patch in sequence(fields.get(name)) if not at(patch, "target")
+            patch for name in PATCH_FIELDS for patch in sequence(fields.get(name)) if not at(patch, "target")
         ]
         removed = [*(names[path] for path in lost), *generators, *sequence(fields.get("replicas"))]
         remaining, emptied = self._remove_documents(folder, patches)
@@ -190,7 +190,7 @@ class Separation:
         builder = self.builder
         kustomization = builder.kustomizations[folder].value
         emptied = []
-        for name in _PATCH_FIELDS:
+        for name in PATCH_FIELDS:
             for index, patch in enumerate(sequence(kustomization.get(name))):
                 parts = builder._split_patch(patch, folder)
                 staying = [builder._read_patch(part, folder) for part in parts if part not in taken]
@@ -213,15 +213,15 @@ class Separation:
         names = {key.name for key in self.taken}
 
         def concerns_taken(patch: Json) -> bool:
-            return _has_target([self.builder.with_target(patch, folder)], scope)
+            return has_target([self.builder.with_target(patch, folder)], scope)
 
         yield from ((name, written.get(name)) for name in _FOR_ALL_OBJECTS)
-        for name in _PATCH_FIELDS:
+        for name in PATCH_FIELDS:
             patches = sequence(written.get(name))
             parts = (part for patch in patches for part in self.builder._split_patch(patch, folder))
             yield name, list(filter(concerns_taken, parts))
         images = sequence(written.get("images"))
-        yield "images", [image for image in images if _has_image([at(image, "newName") or image], scope)]
+        yield "images", [image for image in images if has_image([at(image, "newName") or image], scope)]
         yield "replicas", [entry for entry in sequence(written.get("replicas")) if at(entry, "name") in names]
         if self.keeps_components:
             yield (

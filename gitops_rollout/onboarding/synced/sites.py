@@ -19,16 +19,16 @@ from gitops_rollout.documents.load import Document, iter_strings, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.onboarding.proposal.layout import contains, dns_label, environment_of
-from gitops_rollout.onboarding.releases import _ValuesFinder
+from gitops_rollout.onboarding.releases import ValuesFinder
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced import charts
 from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.onboarding.synced.targets import (
     SyncGraph,
     Target,
-    _is_remote_chart,
-    _is_syncer,
     assume_target,
+    is_remote_chart,
+    is_syncer,
 )
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.semantics.paths import find_fields
@@ -44,7 +44,7 @@ from gitops_rollout.source.kustomize.post_build import substitute_document
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.model_servers import mentions_engine, shows_server
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.source.sync_folders import SyncFolders, _target_cluster
+from gitops_rollout.source.sync_folders import SyncFolders, target_cluster
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 _MAX_DEPTH = 8
@@ -83,7 +83,7 @@ class Inventory:
         self._folders = SyncFolders(location.tree, location.commit, url)
         self.graph = SyncGraph(self.builder, self._folders)
         self._survey = Survey(self.files, self._pipeline, [path for path in self._reader.paths if path])
-        self._finder = _ValuesFinder(self._survey)
+        self._finder = ValuesFinder(self._survey)
         self.followed_charts: set[str] = set()
         """The charts whose rendered sync objects are among the graph's targets."""
         self._follow_charts()
@@ -134,7 +134,7 @@ class Inventory:
                 synced
             ):
                 yield target
-        released = set(charts._find_local_releases(builder).values())
+        released = set(charts.find_local_releases(builder).values())
         dependencies = {path for chart in chart_folders for path in self._list_dependencies(chart)}
         for chart in (chart for chart in chart_folders if chart not in dependencies):
             parts = (chart, *filter(None, self._list_dependencies(chart)))
@@ -180,7 +180,7 @@ class Inventory:
 
     def _list_dependencies(self, chart: str) -> Iterator[str | None]:
         for entry in sequence(
-            at(charts._load(self.builder, posixpath.join(chart, "Chart.yaml")), "dependencies")
+            at(charts.load_document(self.builder, posixpath.join(chart, "Chart.yaml")), "dependencies")
         ):
             if (repository := text(at(entry, "repository"))).startswith("file://"):
                 yield resolve_path(chart, repository.removeprefix("file://"))
@@ -205,7 +205,7 @@ class Inventory:
         return {
             f"{source.get('repoURL')} {source.get('targetRevision') or 'HEAD'}"
             for source in list_sources(syncer)
-            if not _is_remote_chart(source)
+            if not is_remote_chart(source)
         }
 
     def find_pin(self, syncer: Object, is_tag: Callable[[str], bool]) -> str:
@@ -213,7 +213,7 @@ class Inventory:
         if syncer["kind"] == "Kustomization":
             reference = at(find_repository(syncer, self._folders.objects), "spec", "ref")
             return text(at(reference, "commit") or at(reference, "tag"))
-        sources = (source for source in list_sources(syncer) if not _is_remote_chart(source))
+        sources = (source for source in list_sources(syncer) if not is_remote_chart(source))
         revisions = {text(source.get("targetRevision")) or "HEAD" for source in sources}
         revision = revisions.pop() if len(revisions) == 1 else "HEAD"
         is_fixed = revision != "HEAD" and (_FIXED_REVISION.fullmatch(revision) or is_tag(revision))
@@ -227,7 +227,7 @@ class Inventory:
             if value["kind"] == "ApplicationSet":
                 if file in self.graph.gaps or all(target.file != file for target in self.graph.written):
                     stated[file, title_of(value)] = value.get("spec")
-            elif _is_syncer(value):
+            elif is_syncer(value):
                 read = [target.source for target in self.graph.written if target.syncer is value]
                 others: list[Json] = [
                     source
@@ -282,7 +282,7 @@ class Inventory:
             title_site(target),
             _index((value for _, value in objects), namespace),
             environment_of(target.folder) or environment_of(posixpath.splitext(target.lineage[-1].file)[0]),
-            _target_cluster(target.syncer),
+            target_cluster(target.syncer),
             is_assumed=target.is_assumed and bool(self.graph.written or self.graph.gaps),
         )
 
@@ -360,9 +360,9 @@ class Inventory:
                 chart = located.remote_charts[0]
                 raise NotRendered("HELM_REMOTE", f"the chart {chart} is fetched only with --fetch-charts")
             allowed = self._pipeline.chart_repositories
-            missing = charts._list_missing_repositories(self.builder, allowed, located.remote_charts)
+            missing = charts.list_missing_repositories(self.builder, allowed, located.remote_charts)
             releases = self._locate(release.documents, ChartAccess(None, (*allowed, *missing)))
-        values = releases._render_unchecked(located, charts._COMMON_API_VERSIONS)
+        values = releases._render_unchecked(located, charts.COMMON_API_VERSIONS)
         return replace(release.site, objects=_index(values, located.release.namespace))
 
     def _locate(self, documents: Sequence[Built], access: ChartAccess) -> Releases:
@@ -404,7 +404,7 @@ def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
         name = (
             (title_site(target),)
             if target.is_assumed
-            else (target.title, root, _target_cluster(target.syncer))
+            else (target.title, root, target_cluster(target.syncer))
         )
         keys = ((*name, str(number)) for number in count())
         named[next(key for key in keys if key not in named)] = target

@@ -20,7 +20,7 @@ from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.lint.manifests.sync_objects import is_sync_tool_object, syncs_output
-from gitops_rollout.source.sync_folders import SyncFolders, _target_namespace, list_synced_folders
+from gitops_rollout.source.sync_folders import SyncFolders, list_synced_folders, target_namespace
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
 _KINDS = ("Kustomization", "Application", "ApplicationSet")
@@ -67,11 +67,11 @@ class Target:
         is_local = self.folder in self.builder.charts and self.source.keys().isdisjoint(
             ("kustomize", "directory")
         )
-        return not self.is_flux and (is_local or _is_remote_chart(self.source))
+        return not self.is_flux and (is_local or is_remote_chart(self.source))
 
     @property
     def namespace(self) -> str:
-        return _target_namespace(self.syncer)
+        return target_namespace(self.syncer)
 
     @cached_property
     def entries(self) -> list[str]:
@@ -116,7 +116,7 @@ class SyncGraph:
         self.builder = builder
         self._folders = folders
         self._budget = Budget()
-        self._declared = [Built(file, value) for file, value in folders.declared if _is_syncer(value)]
+        self._declared = [Built(file, value) for file, value in folders.declared if is_syncer(value)]
         self.targets: list[Target] = []
         self.gaps: dict[str, str] = {}
         """The reason for each file whose sync objects could not be followed."""
@@ -132,7 +132,7 @@ class SyncGraph:
             if not sample_rank(declared.file) and self._is_root(declared):
                 self._follow_root(declared)
         # Git's version comes first, because a live object may hold values from its parent's Secrets.
-        for live in filter(_is_syncer, folders.live):
+        for live in filter(is_syncer, folders.live):
             if live["kind"] != "ApplicationSet" and all(
                 title_of(live) != target.title for target in self.targets
             ):
@@ -146,7 +146,7 @@ class SyncGraph:
 
     def follow_rendered(self, parent: Target, files: Sequence[str], values: Iterable[Object]) -> None:
         """Follow the sync objects that a chart has rendered from these templates."""
-        for value in filter(_is_syncer, values):
+        for value in filter(is_syncer, values):
             for file in files:
                 if self.gaps.get(file) == _GENERATED:
                     del self.gaps[file]
@@ -272,7 +272,7 @@ class SyncGraph:
         if not children:
             return []
         try:
-            children = [built for built in parent.objects if _is_syncer(built.value)]
+            children = [built for built in parent.objects if is_syncer(built.value)]
         except NotBuilt as error:
             self.unbuilt[parent] = error.problem.message
         if parent.is_assumed:
@@ -307,7 +307,7 @@ class SyncGraph:
             for source in list_sources(syncer):
                 folder = resolve_path("", text(source.get("path"))) or ""
                 exists = bool(folders.tree.folder(folders.commit, folder))
-                if _is_remote_chart(source) or (folder in ours and exists):
+                if is_remote_chart(source) or (folder in ours and exists):
                     yield Target(self.builder, syncer, declared.file, source, folder, parent)
                 elif "${" in folder:
                     self.gaps[declared.file] = "a path has a variable that Git does not state"
@@ -315,14 +315,14 @@ class SyncGraph:
                     self.gaps[declared.file] = "the repository's URL is not that of this one"
 
 
-def _is_syncer(value: Object) -> bool:
+def is_syncer(value: Object) -> bool:
     """Return whether this is a sync object, and not one of an output branch."""
     paths = iter_strings(at(value, "spec", "generators"))
     is_output = syncs_output(value) or any(syncs_output({"spec": {"path": path}}) for path in paths)
     return is_sync_tool_object(value) and value["kind"] in _KINDS and not is_output
 
 
-def _is_remote_chart(source: Object) -> bool:
+def is_remote_chart(source: Object) -> bool:
     return bool(source.get("chart")) or text(source.get("repoURL")).startswith("oci://")
 
 

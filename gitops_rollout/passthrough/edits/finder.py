@@ -14,7 +14,7 @@ from gitops_rollout.kinds.observation.ports import target_of
 from gitops_rollout.passthrough.edits import keys, meshes, policies, services
 from gitops_rollout.passthrough.edits.pods import Need, Transition
 from gitops_rollout.passthrough.istio_subsets import DESTINATION_RULE, list_used_subsets
-from gitops_rollout.passthrough.pod_selectors import _MESH_ACCESS_KINDS
+from gitops_rollout.passthrough.pod_selectors import MESH_ACCESS_KINDS
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.sops_secrets import SOPS_KIND
 from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
@@ -25,7 +25,7 @@ _NETWORK_POLICY = ("networking.k8s.io", "NetworkPolicy")
 WATCHED_KINDS = frozenset(
     {
         *("Service", "InferencePool", "NetworkPolicy", "CiliumNetworkPolicy", DESTINATION_RULE),
-        *_MESH_ACCESS_KINDS,
+        *MESH_ACCESS_KINDS,
         *keys.KEY_PATHS,
         SOPS_KIND,
         *AUTOSCALER_KINDS,

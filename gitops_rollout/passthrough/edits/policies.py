@@ -14,8 +14,8 @@ from gitops_rollout.kinds.observation.ports import PodPorts
 from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.edits.pods import Need, Transition
 from gitops_rollout.passthrough.pod_selectors import (
-    _NAMESPACE_NAME,
-    _read_namespaces,
+    NAMESPACE_NAME,
+    read_namespaces,
     read_selectors,
     satisfies,
 )
@@ -37,8 +37,8 @@ def list_edited_peers(before: Object, after: Object) -> Iterator[Object]:
 
 def reaches(policy: ObjectKey, peer: Object, namespace: str) -> bool:
     """Return whether a NetworkPolicy's peer may select pods in a namespace."""
-    labels = PodLabels({_NAMESPACE_NAME: namespace})
-    return "ipBlock" not in peer and satisfies(labels, _read_namespaces(peer, policy.namespace))
+    labels = PodLabels({NAMESPACE_NAME: namespace})
+    return "ipBlock" not in peer and satisfies(labels, read_namespaces(peer, policy.namespace))
 
 
 def find_subject_needs(

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import ProbeRequest
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.probe.grading import Grade
-from gitops_rollout.probe.replies import _parse_json
+from gitops_rollout.probe.replies import parse_json
 from gitops_rollout.rollout.state.stable_answers import StableAnswers, fingerprint
 
 _KIND = "ProbeRecording"
@@ -47,7 +47,7 @@ def read_recording(file: Path) -> Recording:
         raw = _read(file)
     except OSError as error:
         raise BadSettings(f"{file}: {error.strerror}; name a server's URL, or a file from --record") from None
-    document = _parse_json(raw)
+    document = parse_json(raw)
     if at(document, "kind") != _KIND:
         raise BadSettings(f"{file} is no recording, or is incomplete; write one with --record")
     if at(document, "format") != _FORMAT:
@@ -66,7 +66,7 @@ def check_destination(file: Path) -> None:
         earlier = _read(file) if file.exists() else ""
     except OSError as error:
         raise BadSettings(f"{file}: {error.strerror}; name a file for the recording") from None
-    if (file.exists() and not file.is_file()) or (earlier and at(_parse_json(earlier), "kind") != _KIND):
+    if (file.exists() and not file.is_file()) or (earlier and at(parse_json(earlier), "kind") != _KIND):
         raise BadSettings(f"{file} exists and is no recording; name another file")
     if not os.access(file.resolve().parent, os.W_OK):
         raise BadSettings(f"{file}: its folder does not exist or cannot be written")

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.probe.engines import _SGLANG_OWNER, _read_body, _read_entries
+from gitops_rollout.probe.engines import SGLANG_OWNER, read_body, read_entries
 from gitops_rollout.probe.replies import Reply
 
 _SAFE_OWNERS = frozenset({"llamacpp", "library"})
@@ -34,16 +34,16 @@ class Risks(NamedTuple):
 
 
 def find_risks(listing: Reply, get: Callable[[Api], Reply]) -> Risks:
-    owners = {text(entry.get("owned_by")) for entry in _read_entries(listing).values()}
+    owners = {text(entry.get("owned_by")) for entry in read_entries(listing).values()}
     if owners <= _SAFE_OWNERS:
         return Risks()
     for owner, risk in _RISKY_OWNERS.items():
         if owner in owners:
             return Risks(risk, _MAY_SPECULATE)
-    is_sglang = _SGLANG_OWNER in owners
+    is_sglang = SGLANG_OWNER in owners
     speculates = _ask_sglang(get) if is_sglang else _ask_vllm(get) if "vllm" in owners else None
     if speculates is None:
-        if isinstance(_read_body(get(Api.LOADED_MODELS)).get("models"), list):  # Ollama names any owner
+        if isinstance(read_body(get(Api.LOADED_MODELS)).get("models"), list):  # Ollama names any owner
             return Risks()
         # Gateways and routers name an owner, and hide the engine. A server that names none is a simple one.
         return Risks(_MAY_SPECULATE if any(owners) else "", _MAY_SPECULATE)
@@ -52,7 +52,7 @@ def find_risks(listing: Reply, get: Callable[[Api], Reply]) -> Risks:
 
 def _ask_sglang(get: Callable[[Api], Reply]) -> bool | None:
     for api in (Api.SERVER_INFO, Api.OLD_SERVER_INFO):
-        if _SPECULATION in (arguments := _read_body(get(api))):
+        if _SPECULATION in (arguments := read_body(get(api))):
             return bool(arguments[_SPECULATION])
     return None
 

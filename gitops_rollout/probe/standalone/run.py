@@ -13,7 +13,7 @@ from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.conversation import Send, Stopped
 from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.pod_calls import _OUT_OF_TIME, _draw_nonce
+from gitops_rollout.probe.pod_calls import OUT_OF_TIME, draw_nonce
 from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Reply, Withheld, excerpt
@@ -195,13 +195,13 @@ class _Run:
             finding = run_probe(
                 probe,
                 send,
-                nonce=_draw_nonce(),
+                nonce=draw_nonce(),
                 circumstances=circumstances,
                 send_batch=watch.send_batch,
                 on_stage=watch.begin,
             )
         except Stopped:
-            finding = _OUT_OF_TIME
+            finding = OUT_OF_TIME
         except KeyboardInterrupt:
             raise Interrupted(self._describe_interruption(watch)) from None
         if finding.answer is not Answer.NO and not finding.fails_on_logprobs:

@@ -8,7 +8,7 @@ from pydantic import ValidationError
 from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.api.policy.checks_schema import _PROBE_FIELDS, CheckModel, check_from_model
+from gitops_rollout.api.policy.checks_schema import PROBE_FIELDS, CheckModel, check_from_model
 from gitops_rollout.api.policy.probe import PROBE, Probe, ProbeRequest
 from gitops_rollout.api.policy.probe_requests import KIND, read_probe_requests
 from gitops_rollout.api.text.wording import first_few
@@ -17,7 +17,7 @@ from gitops_rollout.documents.load import Limits, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
 
-_NAMES = sorted(map(to_camel, (*_PROBE_FIELDS, "max_ratio")))
+_NAMES = sorted(map(to_camel, (*PROBE_FIELDS, "max_ratio")))
 
 
 def read_settings(settings: Mapping[str, Json], requests_file: Path | None) -> Probe:

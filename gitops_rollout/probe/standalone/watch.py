@@ -3,11 +3,11 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.policy.probe import Expectation, Probe, _spellings
+from gitops_rollout.api.policy.probe import Expectation, Probe, list_spellings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.conversation import Call, _rejects_api
+from gitops_rollout.probe.conversation import Call, rejects_api
 from gitops_rollout.probe.replies import Ending, Pair, Reply, Withheld, describe_fault, excerpt
 from gitops_rollout.probe.scored_answers import SCORED_REQUESTS
 from gitops_rollout.probe.stages import Stage
@@ -57,10 +57,10 @@ class Watch:
     def select_models(self, listed: Sequence[str]) -> tuple[str, ...]:
         if not self.models:
             return tuple(listed)
-        wanted = {name for model in self.models for name in _spellings(model)}
+        wanted = {name for model in self.models for name in list_spellings(model)}
         for rename in self.probe.renamed_models:
             if wanted.intersection(rename):
-                wanted.update(name for model in rename for name in _spellings(model))
+                wanted.update(name for model in rename for name in list_spellings(model))
         return tuple(model for model in listed if model in wanted)
 
     def check_models(self, listed: Sequence[str]) -> None:
@@ -102,4 +102,4 @@ def _is_refusal(call: Call, reply: Reply) -> bool:
     """Return whether a server only lacks a feature. Some say so with status 500."""
     is_optional = not {"logprobs", "tools", "response_format"}.isdisjoint(call.body or ())
     is_optional |= call.request is not None and call.request.name in _MAY_BE_REFUSED
-    return _rejects_api(reply) or (is_optional and reply.ending is Ending.COMPLETE)
+    return rejects_api(reply) or (is_optional and reply.ending is Ending.COMPLETE)

@@ -25,7 +25,7 @@ from gitops_rollout.rollout.state.rollout_file import BadRolloutFile
 from gitops_rollout.rollout.strategies import autoscaling, graphs
 
 _REVISION_PREFIX = re.compile(r"^r[0-9a-f]{10}-")
-_FILE_PREFIXES = tuple(f"{kind.lower()}." for kind in targets._FOLLOWING_KINDS)
+_FILE_PREFIXES = tuple(f"{kind.lower()}." for kind in targets.FOLLOWING_KINDS)
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class AutoscalerRewriter:
         for folder, objects in passthrough.desired.items():
             listing = passthrough.listings.get(folder)
             published = listing.files if listing is not None else {}
-            autoscalers = [each for each in objects if each.kind in targets._FOLLOWING_KINDS]
+            autoscalers = [each for each in objects if each.kind in targets.FOLLOWING_KINDS]
             taken = _target_names(read_object(each.raw) for each in autoscalers)
             files = {
                 each.filename: self._rewrite_file(
@@ -92,7 +92,7 @@ class AutoscalerRewriter:
             for target in targets.find_targets(written):
                 if limits := self._find_limits(namespace, written, target):
                     result = targets.with_limits(result, target, *limits)
-            for target in targets._find_followed(result):
+            for target in targets.find_followed(result):
                 for key, state, component in self._resolve(target.namespace or namespace, target):
                     if not _stays_as_written(target, state, component, taken):
                         result = follow_workload(result, target, key, state, component)

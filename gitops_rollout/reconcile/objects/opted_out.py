@@ -13,7 +13,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.kinds.chart_labels import _list_version_labels
+from gitops_rollout.kinds.chart_labels import list_version_labels
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state.inputs import Desired, PublishedState
 from gitops_rollout.rollout.traffic import routing
@@ -103,7 +103,7 @@ def _find_manifest_difference(
         return (
             f"its pod template is not the one that runs, so its pods would restart. {_RESTORE}, or revert it"
         )
-    if not stable.injection.labels and _list_version_labels(spec.text) != _list_version_labels(stable.text):
+    if not stable.injection.labels and list_version_labels(spec.text) != list_version_labels(stable.text):
         return (
             "its pods have the labels of another chart version, so they would restart. "
             f"{_RESTORE}, or go back to that version"

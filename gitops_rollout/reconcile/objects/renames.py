@@ -13,7 +13,7 @@ from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.autoscalers.targets import _FOLLOWING_KINDS
+from gitops_rollout.kinds.autoscalers.targets import FOLLOWING_KINDS
 from gitops_rollout.kinds.deployment.manifest import KIND as DEPLOYMENT
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
@@ -28,7 +28,7 @@ from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
 
 _Path = tuple[str | int, ...]
 _MAX_LISTED = 5
-_HANDLED_KINDS = frozenset({*SENDING_KINDS, *_FOLLOWING_KINDS, "ModelRoute"})
+_HANDLED_KINDS = frozenset({*SENDING_KINDS, *FOLLOWING_KINDS, "ModelRoute"})
 """Senders hold the rollout, autoscalers are moved to the new object, and a ModelRoute names no workload."""
 
 

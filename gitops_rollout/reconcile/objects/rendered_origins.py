@@ -19,7 +19,7 @@ from gitops_rollout.kinds.values import without
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.chart_record import ChartRecord
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
-from gitops_rollout.source.helm.origins.post_rendering import _APPLY_POLICY, _CREATE_ONLY
+from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY, CREATE_ONLY
 from gitops_rollout.source.parsed_source import Source
 
 _CRD = "CustomResourceDefinition"
@@ -56,7 +56,7 @@ def hold_rendered_origins(passthrough: PassThrough, source: Source, record: Char
         wanted = source.passthrough[key].value
         if (
             path not in passthrough.published_keys
-            or at(wanted, "metadata", "annotations", _APPLY_POLICY) != _CREATE_ONLY
+            or at(wanted, "metadata", "annotations", APPLY_POLICY) != CREATE_ONLY
         ):
             continue
         published = read_object(passthrough.listings[folder].files[filename])

@@ -13,7 +13,7 @@ from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready
+from gitops_rollout.cluster.observe.replicas.from_pods import TERMINAL_PHASES, is_ready
 from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.kinds.observation.owner_label import OWNER_LABEL
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
@@ -85,7 +85,7 @@ def _read_selector(
     running = [
         pod
         for pod in pods
-        if at(pod, "status", "phase") not in _TERMINAL_PHASES and not at(pod, "metadata", "deletionTimestamp")
+        if at(pod, "status", "phase") not in TERMINAL_PHASES and not at(pod, "metadata", "deletionTimestamp")
     ]
     if not running:
         # Its own selector would send the candidate requests before the probe.

@@ -10,7 +10,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
-from gitops_rollout.gates.text.replicas_gate import _describe_handover_command
+from gitops_rollout.gates.text.replicas_gate import describe_handover_command
 from gitops_rollout.reconcile.rules.surroundings import ClusterReader
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.facts import Answer
@@ -32,7 +32,7 @@ def guard_released_counts(key: WorkloadKey, planned: Plan, cluster: ClusterReade
     planned = replace(planned, watches_cluster=True)
     if finding.answer is not Answer.NO:
         return planned
-    remedy = f"Run `{_describe_handover_command(key, name, spec_text, gate)}`"
+    remedy = f"Run `{describe_handover_command(key, name, spec_text, gate)}`"
     hold = Hold(
         HoldKind.STABLE_NEEDED, f"another owner of its count: {finding.description}. {remedy}", remedy=remedy
     )

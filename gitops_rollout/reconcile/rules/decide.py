@@ -14,10 +14,10 @@ from gitops_rollout.reconcile.rules.config_warning import note_unversioned_confi
 from gitops_rollout.reconcile.rules.controller_hold import hold_for_profile
 from gitops_rollout.reconcile.rules.count_guard import guard_released_counts
 from gitops_rollout.reconcile.rules.deferred_edits import defer_edits
-from gitops_rollout.reconcile.rules.dry_run import _retry_controls, hold_refused_step, refuse_controls
+from gitops_rollout.reconcile.rules.dry_run import hold_refused_step, refuse_controls, retry_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
-from gitops_rollout.reconcile.rules.neighbours import _observe_with_freed_room
+from gitops_rollout.reconcile.rules.neighbours import observe_with_freed_room
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
 from gitops_rollout.reconcile.rules.recorded_budgets import keep_recorded_budgets
 from gitops_rollout.reconcile.rules.room_guard import guard_room
@@ -150,12 +150,12 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     # Add the verdicts of earlier pipelines.
     inputs = surroundings.earlier_environments.add_order(inputs, git.source)
     # Add the facts from the cluster and from metrics, and the room that other rollouts are freeing.
-    observed, trial_plan = _observe_with_freed_room(inputs, surroundings)
+    observed, trial_plan = observe_with_freed_room(inputs, surroundings)
     # Record an emergency stop. An abort may need facts that a rollout does not.
     marks = find_marks(observed, published, cluster)
     stopped = add_stop(inputs, published, marks)
     if stopped is not inputs:
-        observed, trial_plan = _observe_with_freed_room(stopped, surroundings)
+        observed, trial_plan = observe_with_freed_room(stopped, surroundings)
     inputs = observed
     if inputs.stop is not None:
         published = replace(published, needs_commit=True)
@@ -188,7 +188,7 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
         judge,
         inputs.now,
     )
-    return _retry_controls(rendered, inputs) if refused else rendered
+    return retry_controls(rendered, inputs) if refused else rendered
 
 
 def _list_open_gates(git: GitView, inputs: PlanInput) -> Mapping[str, str]:

@@ -126,7 +126,7 @@ def refuse_controls(
     return replace(inputs, desired=refused)
 
 
-def _retry_controls(rendered: RenderedPlan, inputs: PlanInput) -> RenderedPlan:
+def retry_controls(rendered: RenderedPlan, inputs: PlanInput) -> RenderedPlan:
     """Make the next pass judge the change that `refuse_controls` has left out of `inputs`."""
     plan = replace(rendered.plan, watches_cluster=True, timers=None)
     if inputs.desired.presence is not Presence.REFUSED:

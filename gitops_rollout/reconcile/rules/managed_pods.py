@@ -20,7 +20,7 @@ from gitops_rollout.cluster.observe.room.replacement import (
 )
 from gitops_rollout.kinds.accelerators import accelerators_by_resource
 from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.reconcile.rules.contender import Contender
 from gitops_rollout.rollout.phases.observation.health import SCHEDULING_DELAY
 from gitops_rollout.rollout.state.room import BlockedRound, Shortage
@@ -142,7 +142,7 @@ class ManagedPods:
 
     def _find_workload(self, kind: Kind, namespace: str, name: str) -> WorkloadKey | None:
         """Return the workload of an object, which may be named after a revision and a shortened name."""
-        stem = _workload_stem(name)
+        stem = workload_stem(name)
         for own_name in filter(None, (name, stem)):
             if (key := WorkloadKey(kind=kind.kind, namespace=namespace, name=own_name)) in self.kinds:
                 return key
@@ -152,6 +152,6 @@ class ManagedPods:
         for key in self.kinds:
             is_similar = key.kind == kind.kind and key.namespace == namespace and key.name.startswith(stem)
             spec = self.specs.get(key) if is_similar else None
-            if spec is not None and _workload_stem(parallel.name(key, "", (), spec.text)) == stem:
+            if spec is not None and workload_stem(parallel.name(key, "", (), spec.text)) == stem:
                 return key
         return None

@@ -123,7 +123,7 @@ def _announce_freed_room(
             yield waiting.key, hold_behind(givers, HoldKind.FREED_ROOM)
 
 
-def _observe_with_freed_room(inputs: PlanInput, surroundings: Surroundings) -> tuple[PlanInput, Plan | None]:
+def observe_with_freed_room(inputs: PlanInput, surroundings: Surroundings) -> tuple[PlanInput, Plan | None]:
     """Observe a workload, and move its FREED_ROOM hold into the description of its waits for room."""
     hold = inputs.desired.find_hold(HoldKind.FREED_ROOM)
     if hold is None:

@@ -16,7 +16,7 @@ from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.cluster.observe.senders import LiveSenders
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.bypasses import warn_of_bypasses
-from gitops_rollout.passthrough.deployment_names import _find_targeting
+from gitops_rollout.passthrough.deployment_names import find_targeting
 from gitops_rollout.passthrough.followed_services import forecast_under, list_addresses
 from gitops_rollout.passthrough.selectors import Stranded
 from gitops_rollout.passthrough.stale_selectors import StaleSelector
@@ -148,7 +148,7 @@ def _guard_rollout(
     holds = [_await_change(str(stranded.sender), stranded) for stranded in all_stranded]
     holds += filter(None, [found.find_unseen_route()])
     holds += [_await_change(str(stale.selector), stale) for stale in senders.stale if stale.cuts_off]
-    targeting = _find_targeting(snapshot.source, inputs.key) if _renames(state, inputs) else {}
+    targeting = find_targeting(snapshot.source, inputs.key) if _renames(state, inputs) else {}
     for found_key, problem in targeting.items():
         name = f"{found_key.kind}/{found_key.name}"
         message = f"the removal of {name}, which would lose its target when the workload is renamed"

@@ -15,7 +15,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import renamed_exposure
 from gitops_rollout.passthrough.bypasses import serving_part
 from gitops_rollout.passthrough.followed_services import describe_keeping, list_addresses
-from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED, Stranded, _sender_of
+from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED, Stranded, sender_of
 from gitops_rollout.passthrough.ways_in import InboundFinder, InboundKind, InboundPath
 from gitops_rollout.reconcile.rules.stranded_senders import predict_pods
 from gitops_rollout.revision.record import Revision
@@ -165,7 +165,7 @@ class RevisionTargets:
         ways = self._ways_to_outgoing if self.plan.state.candidate is None else ()
         for way in {way.origin: way for way in ways if self._calls_address(way)}.values():
             cause = f"{way.action}, which no route switches to the new revision"
-            yield Stranded(_sender_of(way, self.key.namespace), cause, describe_keeping(way.backend.name))
+            yield Stranded(sender_of(way, self.key.namespace), cause, describe_keeping(way.backend.name))
 
     def _describe_edit(self, way: InboundPath, outgoing: str, limit: int) -> str:
         other = next((str(target) for target in self.targets if target.revision != outgoing), "stable")

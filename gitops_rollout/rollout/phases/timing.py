@@ -116,7 +116,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     replan_at = _earliest(
         passes_at,
         next_block_at,
-        _waking_deadline(inputs.kind, builder.state, gate),
+        waking_deadline(inputs.kind, builder.state, gate),
         hold.until if hold and hold.kind is HoldKind.CAPACITY else None,
         delete_at if delete_at is not None and delete_at > inputs.now else None,
         # Keep polling: an earlier environment can finish, or a fix arrive, without a change of the inputs.
@@ -136,22 +136,22 @@ def _earliest(*times: datetime | None) -> datetime | None:
     return min(filter(None, times), default=None)
 
 
-def _merges_itself(kind: Kind, state: State, gate: Gate) -> bool:
+def merges_itself(kind: Kind, state: State, gate: Gate) -> bool:
     is_promoted = state.approvals.promotion is not None or state.approvals.is_immediate
     return is_promoted or gates.is_automatic(kind, state, gate) or gates.is_preapproved(kind, state, gate)
 
 
-def _waking_wait(kind: Kind, state: State, gate: Gate | None) -> timedelta | None:
+def waking_wait(kind: Kind, state: State, gate: Gate | None) -> timedelta | None:
     """Return how long stable stays at zero for a woken workload's gate; None if no such gate is due."""
     if gate is None or not state.is_waking or state.candidate is not None:
         return None
     # The forge may run its own checks before an automatic merge, but it may also refuse that merge.
-    return max(_WAKING_WAIT, state.limits.progress) if _merges_itself(kind, state, gate) else _WAKING_WAIT
+    return max(_WAKING_WAIT, state.limits.progress) if merges_itself(kind, state, gate) else _WAKING_WAIT
 
 
-def _waking_deadline(kind: Kind, state: State, gate: Gate | None) -> datetime | None:
+def waking_deadline(kind: Kind, state: State, gate: Gate | None) -> datetime | None:
     """Return when stable starts instead of the new revision. The wait begins with the gate's base commit."""
-    wait = _waking_wait(kind, state, gate)
+    wait = waking_wait(kind, state, gate)
     return None if wait is None else parse_timestamp(state.since.changed) + wait
 
 

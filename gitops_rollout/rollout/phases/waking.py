@@ -42,13 +42,13 @@ def _may_wait(inputs: PlanInput, waking: PlanBuilder, gate: Gate) -> bool:
     if not timing.gate_timing(inputs, waking, gate).may_open:
         return False
     if waking.previous is not None and waking.previous.is_waking:
-        deadline = timing._waking_deadline(inputs.kind, waking.state, gate)
+        deadline = timing.waking_deadline(inputs.kind, waking.state, gate)
         return deadline is not None and inputs.now < deadline
     # The other model stops without a merge, so its replacement must not wait for one.
-    return timing._merges_itself(inputs.kind, waking.state, gate) or not inputs._stops_other_model()
+    return timing.merges_itself(inputs.kind, waking.state, gate) or not inputs._stops_other_model()
 
 
-def _has_fixed_workers(kind: Kind, state: State, text: Object) -> bool:
+def has_fixed_workers(kind: Kind, state: State, text: Object) -> bool:
     """Return whether the output runs workers, and no autoscaler decides their number."""
     is_stopped = has_no_workers(kind, text, state.accepted.controls) or (
         state.is_waking and not state.candidate

@@ -44,7 +44,7 @@ class RecordedReading:
 
 
 @dataclass(frozen=True, slots=True)
-class _ModelReport:
+class ModelReport:
     """An engine's own numbers for one model."""
 
     model: str
@@ -85,7 +85,7 @@ class StableAnswers:
     """When it was stored."""
     openPorts: tuple[str, ...] = ()  # noqa: N815
     """The ports of Services that led to an answer, such as `chat:80`."""
-    modelReports: tuple[_ModelReport, ...] = ()  # noqa: N815
+    modelReports: tuple[ModelReport, ...] = ()  # noqa: N815
 
 
 def fingerprint(value: Json) -> str:

@@ -33,7 +33,7 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import deletion_labels
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.kinds.rendering.metadata import without_pod_labels
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.followed_service import SERVES_LABEL
@@ -217,7 +217,7 @@ def render_graph(kind: Kind, namespace: str, revision: Revision, controls: Objec
     rendered = kind.render(
         published_text(revision.text, graph), controls, pod_injection(revision, graph), None
     )
-    if kind.parallel is not None and _workload_stem(graph.name) is not None:
+    if kind.parallel is not None and workload_stem(graph.name) is not None:
         rendered = kind.parallel.with_name(rendered, graph.name)
     if kind.parallel is None or not graph.workers:
         return rendered

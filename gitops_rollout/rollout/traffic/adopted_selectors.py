@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from gitops_rollout.kinds.observation.owner_label import OWNER_LABEL
-from gitops_rollout.kinds.validation.names import _workload_stem
+from gitops_rollout.kinds.validation.names import workload_stem
 from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.traffic.pools import Pool
@@ -16,7 +16,7 @@ def publishable_selector(state: State, selector: Mapping[str, str]) -> dict[str,
     """
     name = selector.get(OWNER_LABEL)
     graph = next((graph for graph in state.graphs if graph.name == name), None)
-    if name is None or _workload_stem(name) is not None or (state.graphs and graph is None):
+    if name is None or workload_stem(name) is not None or (state.graphs and graph is None):
         return dict(selector)
     others = {label: value for label, value in selector.items() if label != OWNER_LABEL}
     return others if graph is None or REVISION_LABEL in others else {**others, **(graph.podSelector or {})}

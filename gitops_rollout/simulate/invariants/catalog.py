@@ -511,7 +511,7 @@ KEEPS_TO_CAPACITY = Invariant(
 )
 STOP_KEEPS_PODS = Invariant("emergency-stop-keeps-pods", "no pod is stopped while Git is down")
 WAITS_FOR_ROOM = Invariant("waiting-is-not-failing", "a lack of GPUs rejects no revision")
-_KEEPS_CAPACITY = Invariant(
+KEEPS_CAPACITY = Invariant(
     "capacity-is-kept",
     "capacity is missing only while pods load or stop, or a failing revision is taken out",
     needs_careful_users=True,
@@ -526,7 +526,7 @@ _KEEPS_CAPACITY = Invariant(
     ),
 )
 PASS_AND_RUN_INVARIANTS = (
-    _KEEPS_CAPACITY,
+    KEEPS_CAPACITY,
     USES_STABLE,
     FREES_GPUS,
     KEEPS_TO_CAPACITY,

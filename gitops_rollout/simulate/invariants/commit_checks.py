@@ -277,7 +277,7 @@ def route_has_at_most_two_revisions(change: CommitChange) -> str:
 
 def share_rises_by_merge(change: CommitChange) -> str:
     """Check that the candidate's traffic rises only as far as was approved, unless stable is down."""
-    if change.states is None or _is_traffic_gate_merge(change.before) or _replaces_dead_stable(change):
+    if change.states is None or _is_traffic_gate_merge(change.before) or replaces_dead_stable(change):
         return ""
     old, new = change.states
     # The candidate was promoted, so the shares before and after are not comparable.
@@ -305,7 +305,7 @@ def share_rises_by_merge(change: CommitChange) -> str:
     return f"the candidate's weight rises to {after.weight}" if rises or (route_rises and not edited) else ""
 
 
-def _replaces_dead_stable(change: CommitChange) -> bool:
+def replaces_dead_stable(change: CommitChange) -> bool:
     """Return whether all traffic goes to a candidate that serves, while a fault keeps stable from serving."""
     if change.states is None:
         return False

@@ -15,7 +15,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.simulate.capacity_meter import is_removing_failure
-from gitops_rollout.simulate.invariants.catalog import _KEEPS_CAPACITY
+from gitops_rollout.simulate.invariants.catalog import KEEPS_CAPACITY
 from gitops_rollout.simulate.invariants.excuses import Excuse
 from gitops_rollout.simulate.invariants.step_checks import format_share
 from gitops_rollout.simulate.snapshots import WorldSnapshot
@@ -39,7 +39,7 @@ def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) 
             # A pod that still waits for the outsider's GPUs is ready that much later than those which load.
             lost = meter.excused.get(Excuse.ROOM_TAKEN, timedelta()) + (until - world.now)
             world.meter = replace(world.meter, excused={**meter.excused, Excuse.ROOM_TAKEN: lost})
-        world.judge(_KEEPS_CAPACITY)
+        world.judge(KEEPS_CAPACITY)
         return
     wait = until - world.now
     for excuse, left in _find_time_left(world, state, fleet).items():
@@ -53,7 +53,7 @@ def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) 
         )
         if not wait:
             world.meter = meter
-            world.judge(_KEEPS_CAPACITY, excuses=(excuse,))
+            world.judge(KEEPS_CAPACITY, excuses=(excuse,))
             return
     world.meter = replace(meter, idle=meter.idle + wait)
     allowed = _allowed_wait(world.snapshot, state)
@@ -62,7 +62,7 @@ def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) 
         serving = f"only {format_share(meter.capacity)} serves" if meter.capacity else "nothing serves"
         violation = f"{serving} for over {allowed // timedelta(minutes=1)} minutes, and no pod loads or stops"
         world.ledger = replace(world.ledger, downtime=False)
-    world.judge(_KEEPS_CAPACITY, violation)
+    world.judge(KEEPS_CAPACITY, violation)
 
 
 def judge_standstill(world: World) -> None:

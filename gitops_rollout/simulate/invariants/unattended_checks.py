@@ -12,7 +12,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies.graphs import replicas_of
 from gitops_rollout.rollout.strategies.own_sizes import stable_counts
-from gitops_rollout.simulate.invariants.commit_checks import CommitChange, _replaces_dead_stable, routed_share
+from gitops_rollout.simulate.invariants.commit_checks import CommitChange, replaces_dead_stable, routed_share
 from gitops_rollout.simulate.invariants.parallel_checks import by_component, replicas_needed
 from gitops_rollout.simulate.invariants.replica_sizes import weigh_stable_replica
 from gitops_rollout.simulate.snapshots import PublishedCommit, WorldSnapshot
@@ -51,7 +51,7 @@ def _describe_advance(change: CommitChange, old: State, new: State) -> str:
     if shrinks and weight < 100 and not is_scaled:
         return "stable gives up replicas"
     carried = 100 * _share_beyond(change, new, new.partition or {}) if is_mid_round else 0
-    if new.published.traffic_percent > max(weight, carried) and not _replaces_dead_stable(change):
+    if new.published.traffic_percent > max(weight, carried) and not replaces_dead_stable(change):
         return f"the weight rises to {new.published.weight}"
     return ""
 

@@ -257,7 +257,7 @@ def _classify_object(
     return _complete(*_classify_by_kind(named, value, document.raw, options), document, options)
 
 
-def _classify_opted_in(
+def classify_opted_in(
     item: SourceItem, document: Document, options: ParseOptions
 ) -> tuple[SourceItem, bytes]:
     """Classify a pass-through object again, as a workload."""

@@ -53,7 +53,7 @@ RenderWith = Callable[[Sequence[str]], Sequence[RenderedObject] | None]
 """Renders the chart with more APIs. Returns None if helm then fails."""
 
 
-def _list_builtin_kinds(kube_version: str) -> list[str]:
+def list_builtin_kinds(kube_version: str) -> list[str]:
     minor = re.search(r"\.(\d{1,4})", kube_version)
     entries = (
         (api, *entry.partition(":")) for api, kinds in _BUILTIN_KINDS.items() for entry in kinds.split()
@@ -63,14 +63,14 @@ def _list_builtin_kinds(kube_version: str) -> list[str]:
     ]
 
 
-def _select_builtin_kinds(given: ChartInput, spec: ReleaseSpec, render_with: RenderWith) -> list[str]:
+def select_builtin_kinds(given: ChartInput, spec: ReleaseSpec, render_with: RenderWith) -> list[str]:
     """Return the built-in kinds, unless they would remove an object or change any pods.
 
     Earlier releases rendered without them, and an upgrade must not do either. The user then gets a warning.
     """
     if not any(b".APIVersions" in raw for raw in _list_texts(given)):
         return []
-    kinds = _list_builtin_kinds(spec.kube_version)
+    kinds = list_builtin_kinds(spec.kube_version)
     if (after := render_with(kinds)) is None:
         return []
 
@@ -91,9 +91,9 @@ def warn_of_missing_apis(
     kube_version: str = "",
 ) -> Iterator[Problem]:
     """Yield a warning for each API that would change the rendered `objects`."""
-    mentioned = _list_mentioned_apis(given)
+    mentioned = list_mentioned_apis(given)
     yield from _warn_of_older_versions(mentioned, objects, render_with)
-    builtin = _list_builtin_kinds(kube_version)
+    builtin = list_builtin_kinds(kube_version)
     # A cluster no longer serves the betas of its built-in kinds.
     removed = {api for api in mentioned if api not in builtin and _PRERELEASE.sub("/", api) in builtin}
     apis = [api for api in mentioned if api not in listed and api not in removed][:_MAX_APIS]
@@ -150,7 +150,7 @@ def _list_texts(given: ChartInput) -> list[bytes]:
     ]
 
 
-def _list_mentioned_apis(given: ChartInput) -> list[str]:
+def list_mentioned_apis(given: ChartInput) -> list[str]:
     """List the APIs that a chart may test for, the likeliest first. A test can also take a variable."""
     texts = _list_texts(given)
     tests = [line for raw in texts if _TEST.search(raw) for line in raw.splitlines() if _TEST.search(line)]

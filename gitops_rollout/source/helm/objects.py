@@ -75,14 +75,14 @@ def parse_output(
             message = f"the output of {template} cannot be read: {error.problem.message}"
             raise NotRendered(error.problem.code, message) from None
         objects += [
-            RenderedObject(template, item) for document in documents for item in _flatten(document.value)
+            RenderedObject(template, item) for document in documents for item in flatten_list(document.value)
         ]
         if len(objects) > limits.documents:
             raise NotRendered("LIMIT", f"more documents than {limits.documents} (limits.documents)")
     return objects
 
 
-def _flatten(value: Json) -> list[Json]:
+def flatten_list(value: Json) -> list[Json]:
     is_list = text(at(value, "kind")).endswith("List") and "items" in mapping(value)
     return sequence(at(value, "items")) if is_list else [value]
 
@@ -120,7 +120,9 @@ def _drop_empty_keys(value: Json) -> Json:
     return [*map(_drop_empty_keys, value)] if isinstance(value, list) else value
 
 
-def _align(objects: Sequence[RenderedObject], others: Sequence[RenderedObject]) -> Sequence[RenderedObject]:
+def align_objects(
+    objects: Sequence[RenderedObject], others: Sequence[RenderedObject]
+) -> Sequence[RenderedObject]:
     """Order another rendering like `objects`. Those without a namesake fill the gaps in their own order."""
     if len(objects) != len(others):
         return others

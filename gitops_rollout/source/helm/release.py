@@ -83,7 +83,7 @@ class RemoteChart:
 
 
 @dataclass(frozen=True, slots=True)
-class _ValuesFile:
+class ValuesFile:
     name: str
     content: bytes | None = None
     """None if `name` is a path within the chart."""
@@ -91,11 +91,11 @@ class _ValuesFile:
 
 
 @dataclass(frozen=True, slots=True)
-class _ToolOptions:
+class ToolOptions:
     """The parts of a HelmRelease or Application for which a ChartRelease has no field."""
 
-    values: tuple[_ValuesFile, ...] = ()
-    defaults: tuple[_ValuesFile, ...] = ()
+    values: tuple[ValuesFile, ...] = ()
+    defaults: tuple[ValuesFile, ...] = ()
     """They replace the chart's values.yaml."""
     arguments: tuple[str, ...] = ()
     """Further options of `helm template`."""
@@ -134,7 +134,7 @@ class Release:
     """The name of each value that is the text of a file, and that file's path from the root."""
     remote: RemoteChart | None = None
     """If set, `chart` is its URL."""
-    tool: _ToolOptions = _ToolOptions()
+    tool: ToolOptions = ToolOptions()
 
     def __post_init__(self) -> None:
         if not _RELEASE_NAME.fullmatch(self.name):
@@ -155,7 +155,7 @@ class NamedChart:
     """Empty for the default namespace."""
 
 
-def _read_spec(item: SourceItem) -> ReleaseSpec:
+def read_spec(item: SourceItem) -> ReleaseSpec:
     value = item.value or {}
     written = {name: field for name, field in mapping(value.get("spec")).items() if field is not None}
     try:
@@ -182,7 +182,7 @@ def _read_spec(item: SourceItem) -> ReleaseSpec:
 
 def read_release(item: SourceItem) -> Release:
     """Parse a ChartRelease that names its own chart. Raises NotRendered."""
-    spec = _read_spec(item)
+    spec = read_spec(item)
     remote = RemoteChart.parse(spec.repository, spec.chart, spec.version) if spec.repository else None
 
     def locate(path: str, field: str) -> str:

@@ -28,7 +28,7 @@ from gitops_rollout.source.helm.archives import Budget, Chart
 from gitops_rollout.source.helm.chart_files import ChartFiles, read_chart_name
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.origins.argocd import read_application
-from gitops_rollout.source.helm.origins.differences import _check_differences
+from gitops_rollout.source.helm.origins.differences import check_differences
 from gitops_rollout.source.helm.origins.flux import read_helm_release
 from gitops_rollout.source.helm.origins.inputs import append_digest, merge_values, read_values_files
 from gitops_rollout.source.helm.origins.lookup import GROUPS, Lookup
@@ -38,9 +38,9 @@ from gitops_rollout.source.helm.release import (
     NotRendered,
     Release,
     RemoteChart,
-    _read_spec,
     list_named_paths,
     read_release,
+    read_spec,
 )
 from gitops_rollout.source.helm.remote_charts import RemoteCharts
 from gitops_rollout.source.helm.rendering import Rendering
@@ -129,7 +129,7 @@ class Releases:
         return self._parser.cache.get(f"body-{item.content_digest}") or b""
 
     def _add_document(self, item: SourceItem, lookup: Lookup) -> None:
-        spec = _read_spec(item)
+        spec = read_spec(item)
         if spec.origin is None:
             self._add(read_release(item), item.file, item.document)
             return
@@ -144,7 +144,7 @@ class Releases:
                 release = read_application(item, spec, manifest, lookup)
             namespace, name = (text(at(manifest, "metadata", part)) for part in ("namespace", "name"))
             is_published = (namespace, spec.origin.kind, name) in self._parser.chart_access.published
-            found = _check_differences(
+            found = check_differences(
                 lookup.differences, spec.origin.ignore_fields, is_published=is_published
             )
             release = replace(release, tool=replace(release.tool, warnings=(*release.tool.warnings, *found)))

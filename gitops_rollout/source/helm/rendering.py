@@ -22,20 +22,20 @@ from gitops_rollout.source.helm import probes
 from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import (
-    _list_builtin_kinds,
-    _select_builtin_kinds,
+    list_builtin_kinds,
+    select_builtin_kinds,
     warn_of_missing_apis,
 )
 from gitops_rollout.source.helm.chart_files import parse_chart_files
 from gitops_rollout.source.helm.objects import (
     RenderedObject,
-    _align,
+    align_objects,
     complete,
     find_differences,
     get_field,
     parse_output,
 )
-from gitops_rollout.source.helm.origins.variables import _keep_quotes, require_copied, restore_variables
+from gitops_rollout.source.helm.origins.variables import keep_quotes, require_copied, restore_variables
 from gitops_rollout.source.helm.release import NotRendered, Release
 from gitops_rollout.source.helm.runner import ChartInput, HelmError, HelmRunner
 from gitops_rollout.source.helm.versions import decouple_from_version
@@ -62,7 +62,7 @@ class Rendering:
         chart, warnings = _without_remote_schemas(given.chart)
         given = replace(given, chart=chart)
         check_aliases(self.helm, self.release, chart)
-        kinds = _select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
+        kinds = select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
         objects, more = self._with_apis(kinds)._render_checked(given)
         return objects, [*warnings, *more]
 
@@ -90,7 +90,7 @@ class Rendering:
             )
             warnings += notes
         if variables:
-            objects = _keep_quotes(variables, given, objects, self._render_variant)
+            objects = keep_quotes(variables, given, objects, self._render_variant)
         objects = self.post_render(objects)
         if variables is not None:
             objects = [restore_variables(found, variables) for found in objects]
@@ -102,7 +102,7 @@ class Rendering:
 
     def _render_unchecked(self, given: ChartInput) -> list[Json]:
         """Return the objects without the hooks, even if they differ each time. Raises NotRendered."""
-        rendering = self._with_apis(_list_builtin_kinds(self.release.spec.kube_version))
+        rendering = self._with_apis(list_builtin_kinds(self.release.spec.kube_version))
         output = rendering._run_helm(replace(given, chart=_without_remote_schemas(given.chart)[0]))
         objects = self.post_render([found for found in self._parse(output) if not found.hooks])
         if variables := self.release.tool.variables:
@@ -218,7 +218,7 @@ def _refuse_differences(objects: Sequence[RenderedObject], again: Sequence[Rende
     else:
         fields = [
             first.describe(steps)
-            for first, second in zip(objects, _align(objects, again), strict=True)
+            for first, second in zip(objects, align_objects(objects, again), strict=True)
             for steps in find_differences(first.value, second.value)
         ]
     if fields:

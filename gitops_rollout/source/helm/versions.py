@@ -20,7 +20,13 @@ from typing import NamedTuple
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.chart_labels import version_labels
-from gitops_rollout.source.helm.objects import RenderedObject, Steps, _align, find_differences, get_field
+from gitops_rollout.source.helm.objects import (
+    RenderedObject,
+    Steps,
+    align_objects,
+    find_differences,
+    get_field,
+)
 from gitops_rollout.source.helm.release import NotRendered
 from gitops_rollout.source.helm.version_selectors import SELECTOR_WARNING, is_selector, runs_pods
 
@@ -56,7 +62,7 @@ def decouple_from_version(
     `pinned` is the output with pinned versions; None if the chart does not render with them. Pinning is
     reported only for charts that the user has not listed in `pinned_charts`.
     """
-    pinned = pinned and _align(objects, pinned)
+    pinned = pinned and align_objects(objects, pinned)
     if pinned is None or _templates(objects) != _templates(pinned):
         message = "the chart's output depends on its own version, so a new version may restart pods"
         return objects, [Problem(code=_RESTARTS, message=message)]

@@ -83,7 +83,7 @@ def read_variables(
     )
 
 
-def _warn_of_overrides(documents: Iterable[Document], variables: Variables) -> Iterator[Problem]:
+def warn_of_overrides(documents: Iterable[Document], variables: Variables) -> Iterator[Problem]:
     """Warn if the documents use a value from Git that Flux may take from a later entry instead."""
     values = (
         document.value for document in documents if variables.overriding and not is_exempt(document.value)

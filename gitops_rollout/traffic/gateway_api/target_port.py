@@ -32,7 +32,7 @@ def pod_ports(route_input: RouteInput, reference: Object) -> Iterator[int]:
         return
     port = pod_port(backend, reference.get("port"))
     if isinstance(port, str):
-        yield from _ports_named(
+        yield from ports_named(
             port, route_input.kind.components(route_input.source_text)[route_input.component]
         )
     elif isinstance(port, int):
@@ -59,8 +59,8 @@ def _may_select(backend: Object, endpoint: Endpoint) -> bool:
     )
 
 
-def _ports_named(name: str, value: Json) -> Iterator[int]:
+def ports_named(name: str, value: Json) -> Iterator[int]:
     if at(value, "name") == name and isinstance(number := at(value, "containerPort"), int):
         yield number
     for member in value.values() if isinstance(value, dict) else sequence(value):
-        yield from _ports_named(name, member)
+        yield from ports_named(name, member)

@@ -19,7 +19,7 @@ from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
 from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.onboarding.proposal.probe import _STRICT_PROBE_CHECK
+from gitops_rollout.onboarding.proposal.probe import STRICT_PROBE_CHECK
 from gitops_rollout.onboarding.proposal.steps import weighted_steps
 from gitops_rollout.probe.judge import Pair, run_probe
 from gitops_rollout.probe.load_requests import run_load
@@ -39,7 +39,7 @@ BEFORE = 900
 """The seconds for which stable serves alone, before the rollout."""
 GIVE_UP_SECONDS = 4 * 3600
 """A rollout that has not ended after this time counts as undecided."""
-PROBE = Probe(max_ratio=_STRICT_PROBE_CHECK["maxRatio"])
+PROBE = Probe(max_ratio=STRICT_PROBE_CHECK["maxRatio"])
 _LOAD_REQUEST = ProbeRequest("load", Api.COMPLETIONS, '{"prompt": "one"}')
 DEADLINE = BUILT_IN_POLICY.timeouts.progress
 MISTAKES, CANCELLED, CLIENT_TIMEOUT = 0.02, 0.03, 120

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gitops_rollout.cluster.client.reader import _trim_pod
+from gitops_rollout.cluster.client.reader import trim_pod
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import NotReadable
 from gitops_rollout.rollout.state.inputs import Command
@@ -46,7 +46,7 @@ def observe(world, change=lambda pod: pod, **readable):
         found = api.listed(version, name, namespace, labels)
         if name == "Pod":
             found = [change(pod) if pod["status"]["phase"] == "Pending" else pod for pod in found]
-        return tuple(_trim_pod(value) if name == "Pod" else value for value in found if value)
+        return tuple(trim_pod(value) if name == "Pod" else value for value in found if value)
 
     observer = ClusterObserver(lambda: SimpleNamespace(live=api.live, said=api.said, listed=listed))
     published = world.location.published_state(world.branch.head)

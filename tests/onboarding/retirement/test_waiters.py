@@ -8,7 +8,7 @@ from gitops_rollout.cluster.sync_tools.hand_over import Survey
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
 from gitops_rollout.onboarding.synced.builds import Builder
-from gitops_rollout.onboarding.synced.dependants import _remove_reference
+from gitops_rollout.onboarding.synced.dependants import remove_reference
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import SyncHold
@@ -58,7 +58,7 @@ def test_a_removed_dependency_returns_with_its_owner(tmp_path):
     repository.write({"cluster/chat.yaml": OWNER, "cluster/shop.yaml": "# Ours\n" + yaml.safe_dump(shop)})
     before = repository.snapshot()
     edits = {}
-    _remove_reference(
+    remove_reference(
         Builder(repository.files, PIPELINE), SyncHold(key_of(shop), "dependsOn", "", _awaited="chat"), edits
     )
     repository.write(edits)

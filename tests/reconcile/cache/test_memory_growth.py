@@ -15,7 +15,7 @@ from gitops_rollout.output import lineage
 from tests.bench.memory import passes
 for _, megabytes in itertools.islice(passes(pathlib.Path(sys.argv[1]), int(sys.argv[2])), 2):
     print(megabytes)
-    lineage._parse_state.cache_clear()  # it is bounded, but takes 5,000 of these passes to fill
+    lineage.parse_state.cache_clear()  # it is bounded, but takes 5,000 of these passes to fill
 """
 
 

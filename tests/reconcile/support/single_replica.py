@@ -174,7 +174,7 @@ def tag_of(pod):
 @contextmanager
 def open_owner(tmp_path, monkeypatch):
     monkeypatch.setattr(client, "_PAUSE_SECONDS", 0)
-    monkeypatch.setattr("gitops_rollout.pipeline.runner._open_pod_proxy", lambda *_: None)
+    monkeypatch.setattr("gitops_rollout.pipeline.runner.open_pod_proxy", lambda *_: None)
     world = create_team(Owner, tmp_path)
     with world.stack:
         yield world

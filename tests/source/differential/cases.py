@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import yaml
 
-from gitops_rollout.semantics.flux_variables import _AS_STRING
+from gitops_rollout.semantics.flux_variables import AS_STRING
 from tests.source.helm.charts import chart, chart_file, config_map
 from tests.source.helm.origins import FLUX_SOURCE, document, kustomization
 
@@ -381,7 +381,7 @@ CASES = {
     "kustomize-secret-variables": kustomize(
         server(more=READS_SETTINGS)
         + "---\n"
-        + config_map(f"url: a:${{PORT}}/$$\nport: {_AS_STRING}${{PORT}}"),
+        + config_map(f"url: a:${{PORT}}/$$\nport: {AS_STRING}${{PORT}}"),
         secret={"PORT": "8080"},
         postBuild=FROM_SECRET,
     ),

@@ -30,7 +30,7 @@ from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.semantics.canonical import canonical_bytes
 
-_TERMINAL_PHASES = ("Succeeded", "Failed")
+TERMINAL_PHASES = ("Succeeded", "Failed")
 """Phases in which a pod runs nothing and holds no GPU."""
 
 
@@ -49,7 +49,7 @@ class ReplicaCounter:
         name = text(at(published, "metadata", "name"))
         pods_by_member: dict[PodMembership, list[Object]] = {}
         for pod in pods:
-            if at(pod, "status", "phase") not in _TERMINAL_PHASES:
+            if at(pod, "status", "phase") not in TERMINAL_PHASES:
                 pods_by_member.setdefault(self._member(pod, published), []).append(pod)
         # A replica runs the revisions that fit all of its pods. A component that is the same in two revisions
         # can fit both.

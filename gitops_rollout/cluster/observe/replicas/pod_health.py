@@ -8,7 +8,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.cluster.observe.optional_reads import event_time, find_condition
 from gitops_rollout.cluster.observe.replicas import pod_causes as causes
 from gitops_rollout.cluster.observe.replicas.disruptions import find_disruption_time, list_nodes
-from gitops_rollout.cluster.observe.replicas.from_pods import _TERMINAL_PHASES, is_ready, readiness_changed
+from gitops_rollout.cluster.observe.replicas.from_pods import TERMINAL_PHASES, is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
 from gitops_rollout.cluster.observe.replicas.pod_causes import container_statuses
@@ -110,7 +110,7 @@ def _as_starting(
     if is_ready(pod) or not (crash or (has_run and not terminating)):
         return None
     name, uid, created = (text(at(pod, "metadata", key)) for key in ("name", "uid", "creationTimestamp"))
-    has_ended = is_deleted or at(pod, "status", "phase") in _TERMINAL_PHASES
+    has_ended = is_deleted or at(pod, "status", "phase") in TERMINAL_PHASES
     ended_at = _failure_time(pod) if has_ended else ""
     return _with_tries(StartingPod(components.get(name, ""), name, uid, created, crash, ended_at), pod)
 

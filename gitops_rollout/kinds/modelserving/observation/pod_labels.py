@@ -44,7 +44,7 @@ def role_endpoint(source_text: Object, name: str, role: str) -> Endpoint | None:
     return Endpoint(
         labels,
         {key: value for key, value in template_labels.items() if isinstance(value, str)},
-        _declared_ports(mapping(target.get(_ENTRY_TEMPLATE))),
+        declared_ports(mapping(target.get(_ENTRY_TEMPLATE))),
         f"{LABEL_DOMAIN}/",
         REVISION_LABELS,
     )
@@ -57,7 +57,7 @@ def list_listening_workers(source_text: Object, selector: Object, port: Json) ->
         for name, role in roles_by_name(source_text).items()
         if worker_count(role)
         and selector.items() <= mapping(at(role, _WORKER_TEMPLATE, "metadata", "labels")).items()
-        and port in _declared_ports(mapping(role.get(_WORKER_TEMPLATE)))
+        and port in declared_ports(mapping(role.get(_WORKER_TEMPLATE)))
     ]
 
 
@@ -69,7 +69,7 @@ def find_server_container(template: Object) -> Object:
     return mapping(max(containers, key=_rank_as_server, default=None))
 
 
-def _declared_ports(template: Object) -> dict[int, bool]:
+def declared_ports(template: Object) -> dict[int, bool]:
     """Map each declared port to whether the model server's container declares it."""
     server = find_server_container(template)
     ports: dict[int, bool] = {}

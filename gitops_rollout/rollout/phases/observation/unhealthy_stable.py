@@ -21,7 +21,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.rollout.allocation.observe import count_hung, list_hung_pods, observe
 from gitops_rollout.rollout.phases import due_gate, timing
 from gitops_rollout.rollout.phases.observation.stuck_rollback import wants_another_revision
-from gitops_rollout.rollout.phases.observation.waiting_for_room import _AUTOSCALER_DELAY
+from gitops_rollout.rollout.phases.observation.waiting_for_room import AUTOSCALER_DELAY
 from gitops_rollout.rollout.phases.settle import settle
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, ObservedPod, PodState
@@ -124,7 +124,7 @@ def _record_lost_stable(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder.with_state(lostStable=False)
     if wait := inputs.observation.capacity_waits.get(state.stable):
         # Pods that wait for a GPU keep their place in the queue. Those that match no node have none to lose.
-        has_lasted = bool(wait.since) and inputs.now - parse_timestamp(wait.since) >= _AUTOSCALER_DELAY
+        has_lasted = bool(wait.since) and inputs.now - parse_timestamp(wait.since) >= AUTOSCALER_DELAY
         fits_nowhere = wait.shortage is Shortage.NO_MATCHING_NODE and not wait.starting_pods
         return builder.with_state(lostStable=fits_nowhere and has_lasted)
 

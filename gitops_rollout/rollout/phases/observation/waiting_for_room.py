@@ -33,7 +33,7 @@ from gitops_rollout.rollout.traffic import rounds, step_back
 
 _MAX_RETRY_DELAY = timedelta(days=7)
 _PLACEMENT_FIELDS = ("nodeSelector", "affinity", "tolerations", "priorityClassName", "resourceClaims")
-_AUTOSCALER_DELAY = timedelta(minutes=2)
+AUTOSCALER_DELAY = timedelta(minutes=2)
 """Enough for a node autoscaler to announce a node of a kind that does not exist yet."""
 
 
@@ -74,7 +74,7 @@ def _patience(builder: PlanBuilder, wait: CapacityWait, *, is_down: bool) -> tim
     """Return for how long pods may wait for room while stable's are missing."""
     limits = builder.limits
     if wait.shortage is Shortage.NO_MATCHING_NODE:
-        return min(limits.outage, _AUTOSCALER_DELAY)
+        return min(limits.outage, AUTOSCALER_DELAY)
     if is_down and wait.shortage is not Shortage.NODE_COMING:
         return limits.outage
     return limits.progress

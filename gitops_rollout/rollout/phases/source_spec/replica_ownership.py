@@ -50,7 +50,7 @@ def controls_with_retained_counts(
     return kind.with_counts(controls, retained_counts(kind, controls, counts))
 
 
-def _first_controls(kind: Kind, policy: Policy, controls: Object, live: LiveWorkload | None) -> Object:
+def first_controls(kind: Kind, policy: Policy, controls: Object, live: LiveWorkload | None) -> Object:
     """Return the controls to publish first. Where the cluster decides, Git's count would scale what runs."""
     retained = controls
     if (

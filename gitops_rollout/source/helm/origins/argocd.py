@@ -11,10 +11,10 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.source.application_sets import merge_patch
 from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.helm.origins.differences import _find_unknown_fields
+from gitops_rollout.source.helm.origins.differences import find_unknown_fields
 from gitops_rollout.source.helm.origins.lookup import Lookup, unsupported
 from gitops_rollout.source.helm.origins.shapes import check_overrides, check_spec
-from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
+from gitops_rollout.source.helm.release import Release, RemoteChart, ToolOptions, ValuesFile, resolve_path
 from gitops_rollout.source.items import SourceItem
 
 _SWITCHES = {"skipTests": "--skip-tests", "skipSchemaValidation": "--skip-schema-validation"}
@@ -40,7 +40,7 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         )
         folder = _resolve("", text(source.get("path")))
         source = _with_overrides(source, folder, name, lookup)
-    lookup.differences.extend(_find_unknown_fields("Application", spec | {"sources": [*sources, source]}))
+    lookup.differences.extend(find_unknown_fields("Application", spec | {"sources": [*sources, source]}))
     helm = mapping(source.get("helm"))
     for field in sorted(source.keys() & {"plugin", "kustomize"}):
         raise unsupported(f"{field} of the Application's source", "only Helm's own options are applied")
@@ -70,7 +70,7 @@ def read_application(item: SourceItem, own: ReleaseSpec, manifest: Object, looku
         annotations=tuple(item.annotations.items()),
         file_values=tuple(reader.list_file_values()),
         remote=remote,
-        tool=_ToolOptions(
+        tool=ToolOptions(
             values=tuple(reader.list_values()),
             arguments=tuple(reader.list_arguments()),
             warnings=tuple(_warn_of_unread([other for other in sources if other not in charts], lookup)),
@@ -87,19 +87,19 @@ class _HelmSource:
     environment: dict[str, str]
     lookup: Lookup
 
-    def list_values(self) -> Iterator[_ValuesFile]:
+    def list_values(self) -> Iterator[ValuesFile]:
         is_optional = bool(self.helm.get("ignoreMissingValueFiles"))
         for written in map(text, sequence(self.helm.get("valueFiles"))):
             path, is_in_git = self._locate(written)
             if not is_in_git:
-                yield _ValuesFile(path, is_optional=is_optional)
+                yield ValuesFile(path, is_optional=is_optional)
             elif not is_optional or self.lookup.exists(path):
-                yield _ValuesFile(path, self.lookup.read(path))
+                yield ValuesFile(path, self.lookup.read(path))
         # Argo CD does not merge these two.
         if self.helm.get("valuesObject") is not None:
-            yield _ValuesFile("helm.valuesObject", emit(self.helm["valuesObject"]).encode())
+            yield ValuesFile("helm.valuesObject", emit(self.helm["valuesObject"]).encode())
         else:
-            yield _ValuesFile("helm.values", text(self.helm.get("values")).encode())
+            yield ValuesFile("helm.values", text(self.helm.get("values")).encode())
 
     def list_arguments(self) -> Iterator[str]:
         for parameter in map(mapping, sequence(self.helm.get("parameters"))):

@@ -11,7 +11,7 @@ from difflib import get_close_matches
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.source.helm.release import NotRendered
-from gitops_rollout.source.lint.manifests.sync_fields import _list_unknown_fields
+from gitops_rollout.source.lint.manifests.sync_fields import list_unknown_fields
 
 _INPUTS = (
     *(
@@ -30,7 +30,7 @@ _INPUTS = (
 
 
 @dataclass(frozen=True, slots=True)
-class _Difference:
+class Difference:
     field: str
     """As `spec.from.ignoreFields` names it."""
     reason: str
@@ -38,19 +38,19 @@ class _Difference:
     refuses_published: bool = False
 
 
-def _find_unknown_fields(kind: str, spec: Json, prefix: str = "") -> Iterator[_Difference]:
-    for path in _list_unknown_fields({"kind": kind, "spec": spec}):
+def find_unknown_fields(kind: str, spec: Json, prefix: str = "") -> Iterator[Difference]:
+    for path in list_unknown_fields({"kind": kind, "spec": spec}):
         if path.startswith("syncPolicy.") and kind == "Application":  # `adopt` checks the live ones
             continue
         # To go on after such a slip would publish the chart without its values.
         near = get_close_matches(path.rpartition(".")[2][:60], _INPUTS, n=1, cutoff=0.8)
         reason = f"it may be `{near[0]}`, misspelt or misplaced" if near else "this release does not know it"
         field = "".join(letter if letter.isprintable() else "?" for letter in f"{prefix}spec.{path[:200]}")
-        yield _Difference(field, reason, refuses_published=bool(near))
+        yield Difference(field, reason, refuses_published=bool(near))
 
 
-def _check_differences(
-    differences: Collection[_Difference], ignored: Collection[str], *, is_published: bool
+def check_differences(
+    differences: Collection[Difference], ignored: Collection[str], *, is_published: bool
 ) -> Iterator[Problem]:
     """Yield a warning for each difference that is not ignored, or raise NotRendered."""
     for difference in dict.fromkeys(differences):

@@ -12,13 +12,13 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.semantics.flux_variables import has_expressions, is_exempt, list_open_variables
 from gitops_rollout.semantics.sops import is_encrypted
-from gitops_rollout.source.helm.origins.differences import _Difference, _find_unknown_fields
+from gitops_rollout.source.helm.origins.differences import Difference, find_unknown_fields
 from gitops_rollout.source.helm.origins.inputs import merge_values
 from gitops_rollout.source.helm.origins.lookup import Lookup, unsupported
-from gitops_rollout.source.helm.origins.post_rendering import _APPLY_POLICY
+from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY
 from gitops_rollout.source.helm.origins.shapes import check_spec
 from gitops_rollout.source.helm.origins.variables import hide_variables
-from gitops_rollout.source.helm.release import Release, RemoteChart, _ToolOptions, _ValuesFile, resolve_path
+from gitops_rollout.source.helm.release import Release, RemoteChart, ToolOptions, ValuesFile, resolve_path
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.retired_owners import read_record
 
@@ -47,7 +47,7 @@ def read_helm_release(
     )
     remote = _read_remote_chart(kind, source, template)
     if kind == "OCIRepository" and source.get("ignore"):
-        lookup.differences.append(_Difference("OCIRepository.spec.ignore", "the whole chart is rendered"))
+        lookup.differences.append(Difference("OCIRepository.spec.ignore", "the whole chart is rendered"))
     if remote and (source.get("verify") or template.get("verify")) and not origin.skip_verify:
         raise unsupported(
             "`verify`",
@@ -58,7 +58,7 @@ def read_helm_release(
     creates_namespace = target != namespace and at(written, "install", "createNamespace")
     if creates_namespace and not _has_namespace(target, lookup):
         reason = f"in a new cluster, something else must create the Namespace {target}, such as the pipeline"
-        lookup.differences.append(_Difference("spec.install.createNamespace", reason, refuses_new=False))
+        lookup.differences.append(Difference("spec.install.createNamespace", reason, refuses_new=False))
 
     variables: list[str] = []
     spec = mapping(hide_variables(manifest, variables).get("spec"))
@@ -67,10 +67,10 @@ def read_helm_release(
         arguments.append("--skip-schema-validation")
     # Variables that no `post-build` annotation declares stay unmarked, so that they get their warning.
     is_undeclared = not variables and has_expressions(written) and not is_exempt(manifest)
-    is_retired = at(manifest, "metadata", "annotations", _APPLY_POLICY) == "Ignore"
+    is_retired = at(manifest, "metadata", "annotations", APPLY_POLICY) == "Ignore"
     upgrade_crds = at(spec, "upgrade", "crds") or "Skip"
-    tool = _ToolOptions(
-        values=(*values, _ValuesFile("spec.values", emit(spec.get("values") or {}).encode())),
+    tool = ToolOptions(
+        values=(*values, ValuesFile("spec.values", emit(spec.get("values") or {}).encode())),
         defaults=tuple(_read_defaults(template, lookup, is_remote=remote is not None)),
         arguments=tuple(arguments),
         kustomizations=tuple(map(_read_post_renderer, sequence(spec.get("postRenderers")))),
@@ -107,10 +107,10 @@ def _has_namespace(name: str, lookup: Lookup) -> bool:
 
 def _check_fields(manifest: Object, lookup: Lookup) -> None:
     check_spec(manifest)
-    lookup.differences.extend(_find_unknown_fields("HelmRelease", manifest.get("spec")))
+    lookup.differences.extend(find_unknown_fields("HelmRelease", manifest.get("spec")))
     if at(manifest, "spec", "upgrade", "preserveValues"):
         reason = "the values of earlier upgrades are not in Git"
-        lookup.differences.append(_Difference("spec.upgrade.preserveValues", reason, refuses_published=True))
+        lookup.differences.append(Difference("spec.upgrade.preserveValues", reason, refuses_published=True))
 
 
 def _read_post_renderer(entry: Json) -> Object:
@@ -132,7 +132,7 @@ def _find_source(spec: Object, namespace: str, file: str, lookup: Lookup) -> tup
         raise unsupported("the chart's source", "name an OCIRepository, a HelmRepository or a GitRepository")
     namespace = text(reference.get("namespace")) or namespace
     source = lookup.find_flux_source(kind, namespace, text(reference.get("name")), file)
-    lookup.differences.extend(_find_unknown_fields(kind, source, f"{kind}."))
+    lookup.differences.extend(find_unknown_fields(kind, source, f"{kind}."))
     return kind, source
 
 
@@ -164,13 +164,13 @@ def _locate_in_git(source: Object, template: Object, lookup: Lookup) -> str:
         added = _resolve(at(entry, "toPath") or at(entry, "repository", "name"))
         if posixpath.commonpath([added, chart]) in (added, chart):
             reason = "it adds files of another repository to the chart"
-            lookup.differences.append(_Difference("GitRepository.spec.include", reason))
+            lookup.differences.append(Difference("GitRepository.spec.include", reason))
     if template.get("reconcileStrategy") != "Revision" and lookup.changed_after(chart, "Chart.yaml"):
         reason = (
             f"Flux waits for a new version in Chart.yaml, but the edits of {chart or 'the chart'} since the "
             "last one are rendered at once"
         )
-        lookup.differences.append(_Difference("spec.chart.spec.reconcileStrategy", reason, refuses_new=False))
+        lookup.differences.append(Difference("spec.chart.spec.reconcileStrategy", reason, refuses_new=False))
     return chart
 
 
@@ -181,18 +181,18 @@ def _resolve(written: Json) -> str:
     return path
 
 
-def _read_defaults(template: Object, lookup: Lookup, *, is_remote: bool) -> Iterator[_ValuesFile]:
+def _read_defaults(template: Object, lookup: Lookup, *, is_remote: bool) -> Iterator[ValuesFile]:
     is_optional = bool(template.get("ignoreMissingValuesFiles"))
     for path in map(_resolve, sequence(template.get("valuesFiles"))):
         if is_remote:
-            yield _ValuesFile(path, is_optional=is_optional)
+            yield ValuesFile(path, is_optional=is_optional)
         elif not is_optional or lookup.exists(path):
-            yield _ValuesFile(path, lookup.read(path))
+            yield ValuesFile(path, lookup.read(path))
 
 
 def _read_values_from(
     spec: Object, namespace: str, lookup: Lookup, variables: list[str], ignored: Collection[str]
-) -> tuple[list[_ValuesFile], list[str]]:
+) -> tuple[list[ValuesFile], list[str]]:
     """Return the values files, and helm's options for the entries that set a single value."""
     files = []
     arguments: list[str] = []
@@ -207,7 +207,7 @@ def _read_values_from(
             if not entry.get("optional"):
                 raise unsupported(f"{field} (ConfigMap {name})", f"it has no key {key}")
         elif not entry.get("targetPath") and not arguments:
-            files.append(_ValuesFile(f"ConfigMap {name}", content.encode()))
+            files.append(ValuesFile(f"ConfigMap {name}", content.encode()))
             merged = merge_values(
                 merged, mapping(load_single_or_none(content.encode(), lookup.parser.limits))
             )
@@ -215,7 +215,7 @@ def _read_values_from(
             is_shadowed = _is_shadowed(text(entry["targetPath"]), merged, mapping(spec.get("values")))
             if is_shadowed:
                 reason = "in Flux it has no effect, because spec.values overrides its targetPath"
-                lookup.differences.append(_Difference(field, reason))
+                lookup.differences.append(Difference(field, reason))
             if not (is_shadowed and field in ignored):
                 arguments.append(_format_assignment(entry, content))
             merged = merge_values(merged, mapping(spec.get("values")))
@@ -237,7 +237,7 @@ def _find_config_map(entry: Object, field: str, namespace: str, lookup: Lookup) 
     if not entry.get("optional"):
         raise unsupported(f"{field} ({kind} {name})", reason)
     reason = f"the cluster may have the optional {kind} {name}, but {reason}"
-    lookup.differences.append(_Difference(field, reason, refuses_published=True))
+    lookup.differences.append(Difference(field, reason, refuses_published=True))
     return {}
 
 

@@ -5,12 +5,12 @@ from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.source.helm.archives import Chart
-from gitops_rollout.source.helm.release import NotRendered, _ValuesFile
+from gitops_rollout.source.helm.release import NotRendered, ValuesFile
 
 _VERSION = re.compile(rb"""(?m)^version:[ \t]+["']?v?([^\s"'+]+).*$""")
 
 
-def read_values_files(files: Iterable[_ValuesFile], chart: Chart) -> Iterator[tuple[str, bytes]]:
+def read_values_files(files: Iterable[ValuesFile], chart: Chart) -> Iterator[tuple[str, bytes]]:
     """Yield the name and content of each file that exists. Raises NotRendered."""
     for file in files:
         content = chart.get(file.name) if file.content is None else file.content

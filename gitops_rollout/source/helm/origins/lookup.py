@@ -23,7 +23,7 @@ from gitops_rollout.source.application_sets import NotGenerated, generate_applic
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import is_manifest
 from gitops_rollout.source.helm.chart_files import ChartFiles
-from gitops_rollout.source.helm.origins.differences import _Difference, _find_unknown_fields
+from gitops_rollout.source.helm.origins.differences import Difference, find_unknown_fields
 from gitops_rollout.source.helm.release import NotRendered, resolve_path
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import LoadContent
@@ -54,7 +54,7 @@ class Lookup:
     load_content: LoadContent
     read_paths: list[str] = field(default_factory=list)
     """The files that were used so far."""
-    differences: list[_Difference] = field(default_factory=list)
+    differences: list[Difference] = field(default_factory=list)
     _generated: dict[tuple[str, int], list[Object]] = field(default_factory=dict)
     """The Applications of each ApplicationSet, by file and document."""
     _last_changes: dict[str, tuple[str, ...]] = field(default_factory=dict)
@@ -121,7 +121,7 @@ class Lookup:
                     f"{first_few(patching)} may patch the url or ref in {candidates[0][0]}. If that patch is "
                     f"for this cluster, let the pipeline build the patched {kind}"
                 )
-                self.differences.append(_Difference(f"{kind}.patches", reason))
+                self.differences.append(Difference(f"{kind}.patches", reason))
         return specs[0]
 
     def require_own_branch(self, path: str, url: str, revision: str) -> None:
@@ -206,20 +206,20 @@ class Lookup:
         return self._generated[path, index]
 
     def _check_application_set(self, value: Object) -> None:
-        self.differences.extend(_find_unknown_fields("ApplicationSet", value.get("spec"), "ApplicationSet."))
+        self.differences.extend(find_unknown_fields("ApplicationSet", value.get("spec"), "ApplicationSet."))
         generators = at(value, "spec", "generators")
         source = self.parser.chart_access.source
         for _, git in find_fields(generators, ("git",)):
             if source and source.url and not _is_branch(text(at(git, "revision")), source.branch):
                 reason = f"the generator's files are read from the branch {source.branch}"
-                self.differences.append(_Difference("ApplicationSet.spec.generators.git.revision", reason))
+                self.differences.append(Difference("ApplicationSet.spec.generators.git.revision", reason))
         # Earlier releases merged the two, so neither result can be published unasked.
         path = "spec.source.helm.valuesObject"
         overrides = (at(own, *path.split(".")) for _, own in find_fields(generators, ("template",)))
         if at(value, "spec", "template", *path.split(".")) and any(overrides):
             reason = "Argo CD drops it wherever a generator has its own"
             field = f"ApplicationSet.spec.template.{path}"
-            self.differences.append(_Difference(field, reason, refuses_published=True))
+            self.differences.append(Difference(field, reason, refuses_published=True))
 
     @cached_property
     def _by_name(self) -> dict[tuple[str, str, str], list[SourceItem]]:

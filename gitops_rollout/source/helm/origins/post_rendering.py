@@ -9,25 +9,25 @@ from gitops_rollout.documents.load import load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.helm.objects import RenderedObject
-from gitops_rollout.source.helm.release import NotRendered, _ToolOptions
+from gitops_rollout.source.helm.release import NotRendered, ToolOptions
 from gitops_rollout.source.kustomize.folders import KustomizeFolder, strip_origin
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 
-_APPLY_POLICY = "kustomize.toolkit.fluxcd.io/ssa"
-_CREATE_ONLY = "IfNotPresent"
+APPLY_POLICY = "kustomize.toolkit.fluxcd.io/ssa"
+CREATE_ONLY = "IfNotPresent"
 _FOLDER = KustomizeFolder("", "kustomization.yaml", {})
 
 
 def post_render(
-    parser: CachedParser, tool: _ToolOptions, objects: Sequence[RenderedObject]
+    parser: CachedParser, tool: ToolOptions, objects: Sequence[RenderedObject]
 ) -> Sequence[RenderedObject]:
     """Raises NotRendered."""
     # Flux applies the `crds` folders itself, before it renders the templates.
     crds = [found for found in objects if found.is_in_crds_folder]
     objects = [found for found in objects if not found.is_in_crds_folder]
     if not tool.replaces_crds:
-        path = ("metadata", "annotations", _APPLY_POLICY)
-        crds = [replace(found, value=with_at(found.value, path, _CREATE_ONLY)) for found in crds]
+        path = ("metadata", "annotations", APPLY_POLICY)
+        crds = [replace(found, value=with_at(found.value, path, CREATE_ONLY)) for found in crds]
     for fields in tool.kustomizations:
         objects = _kustomize(parser, fields, objects) if objects else ()
     for section in ("labels", "annotations"):

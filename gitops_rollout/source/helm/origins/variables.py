@@ -13,14 +13,20 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.semantics.flux_variables import (
-    _AS_STRING,
+    AS_STRING,
     EXPRESSION,
     Variables,
     list_open_variables,
     map_strings,
     mark_for_flux,
 )
-from gitops_rollout.source.helm.objects import RenderedObject, Steps, _align, find_differences, get_field
+from gitops_rollout.source.helm.objects import (
+    RenderedObject,
+    Steps,
+    align_objects,
+    find_differences,
+    get_field,
+)
 from gitops_rollout.source.helm.release import NotRendered
 from gitops_rollout.source.helm.runner import ChartInput
 
@@ -59,7 +65,7 @@ def require_copied(
             values = [raw.replace(token.encode(), other.encode()) for raw in given.values]
             again = render(replace(given, values=values))
             expected = json.loads(output.replace(token, other))
-            if again is None or [found.value for found in _align(objects, again)] != expected:
+            if again is None or [found.value for found in align_objects(objects, again)] != expected:
                 message = (
                     f"only Flux knows the value of {first_few(_list_names(expression))}, and the chart does "
                     "more than copy it. Keep it out of the values, and let the pods refer to a Secret"
@@ -67,7 +73,7 @@ def require_copied(
                 raise NotRendered("HELM_UNSUPPORTED", message)
 
 
-def _keep_quotes(
+def keep_quotes(
     expressions: Sequence[str],
     given: ChartInput,
     objects: Sequence[RenderedObject],
@@ -80,7 +86,9 @@ def _keep_quotes(
     bare = {string for string in strings if re.fullmatch(rf"(?:{tokens}|[-.\d])++", string)}
     for token in sorted({token for string in bare for token in re.findall(tokens, string)}):
         again = render(replace(given, values=[raw.replace(token.encode(), b"7") for raw in given.values]))
-        for index, (found, other) in enumerate(zip(objects, _align(objects, again or ()), strict=False)):
+        for index, (found, other) in enumerate(
+            zip(objects, align_objects(objects, again or ()), strict=False)
+        ):
             for steps in find_differences(found.value, other.value):
                 value = get_field(found.value, steps)
                 if (
@@ -109,7 +117,7 @@ def restore_variables(rendered: RenderedObject, expressions: Sequence[str]) -> R
     used = {token: expression for token, expression in by_token.items() if token in content}
 
     def restore(string: str) -> str:
-        string = string.replace("$", "$$").replace(_QUOTED, _AS_STRING)
+        string = string.replace("$", "$$").replace(_QUOTED, AS_STRING)
         return re.sub("|".join(used), lambda match: used[match[0]], string)
 
     value = map_strings(rendered.value, restore) if used else rendered.value

@@ -9,17 +9,17 @@ from fnmatch import fnmatchcase
 
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 
-_REPLICAS = ("spec", "replicas")
+REPLICAS_PATH = ("spec", "replicas")
 _SCALING_MANAGERS = ("kube-controller-manager", "keda", "keda-operator")
 _JQ_STEP = re.compile(r'\.(\w+)\??|\.?\[?"([^"]*)"\]?\??|\.?\[(\d*)\]\??')
 
 
-def _ignores_replicas(syncer: Object, manifest: Object) -> bool:
+def ignores_replicas(syncer: Object, manifest: Object) -> bool:
     places = (("ignoreDifferences",), ("ignore",), ("driftDetection", "ignore"))
-    return any(_REPLICAS in _list_ignored(at(syncer, "spec", *place), manifest) for place in places)
+    return any(REPLICAS_PATH in list_ignored(at(syncer, "spec", *place), manifest) for place in places)
 
 
-def _list_ignored(rules: Json, manifest: Object) -> Iterator[tuple[str, ...]]:
+def list_ignored(rules: Json, manifest: Object) -> Iterator[tuple[str, ...]]:
     """Yield the path of each ignored field, as far as it can be read. An empty one may be any field."""
     for rule in sequence(rules):
         if not _selects(at(rule, "target") or rule, manifest):
@@ -30,7 +30,7 @@ def _list_ignored(rules: Json, manifest: Object) -> Iterator[tuple[str, ...]]:
             *(_parse_jq(text(expression)) for expression in sequence(at(rule, "jqPathExpressions"))),
         ]
         for manager in sequence(at(rule, "managedFieldsManagers")):
-            paths.append(_REPLICAS if manager in _SCALING_MANAGERS else ())
+            paths.append(REPLICAS_PATH if manager in _SCALING_MANAGERS else ())
         yield from paths or [()]
 
 
@@ -59,9 +59,9 @@ def _parse_jq(expression: str) -> tuple[str, ...]:
     return tuple(steps)
 
 
-def _has_field(value: Json, path: tuple[str, ...]) -> bool:
+def has_field(value: Json, path: tuple[str, ...]) -> bool:
     if not path or value is None:
         return value is not None
     if isinstance(value, list):
-        return any(_has_field(member, path[1:]) for member in value)
-    return _has_field(at(value, path[0]), path[1:])
+        return any(has_field(member, path[1:]) for member in value)
+    return has_field(at(value, path[0]), path[1:])

@@ -16,7 +16,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.settings.settings import SourceSettings
 from gitops_rollout.documents.load import Limits, iter_strings, load
 from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.source.lint.manifests.ignore_rules import _REPLICAS, _has_field, _list_ignored
+from gitops_rollout.source.lint.manifests.ignore_rules import REPLICAS_PATH, has_field, list_ignored
 
 
 class Treatment(Enum):
@@ -70,7 +70,7 @@ def _may_select(target: Json, scope: Scope) -> bool:
     )
 
 
-def _has_target(entries: Json, scope: Scope) -> bool:
+def has_target(entries: Json, scope: Scope) -> bool:
     """Return whether a patch may concern an object in scope. Each of its documents has its own target."""
     targets: list[Json] = []
     for entry in sequence(entries):
@@ -85,12 +85,12 @@ def _has_target(entries: Json, scope: Scope) -> bool:
 def _resets_ignored(rules: Json, scope: Scope) -> bool:
     """Return whether the output has a field that is ignored. Its sync leaves all others alone too."""
     for manifest in scope.manifests:
-        for path in _list_ignored(rules, manifest):
-            if path == _REPLICAS and manifest in scope._scaled:
+        for path in list_ignored(rules, manifest):
+            if path == REPLICAS_PATH and manifest in scope._scaled:
                 continue
             # A workload's manifest has its pod template, and its other fields in another form.
             is_control = "controls" in manifest and path[:1] != ("status",) and "template" not in path
-            if is_control or _has_field(manifest, path):
+            if is_control or has_field(manifest, path):
                 return True
     return bool(rules) and not scope.manifests
 
@@ -100,7 +100,7 @@ def _mentions(part: str, scope: Scope) -> bool:
     return not scope.manifests or any(part in string for string in strings)
 
 
-def _has_image(images: Json, scope: Scope) -> bool:
+def has_image(images: Json, scope: Scope) -> bool:
     for image in sequence(images):
         name = text(at(image, "name") or image)
         if _mentions(re.split("[=:@]", name)[0], scope):
@@ -148,8 +148,8 @@ _EDIT = Rule(
     "the pipeline reads the files without it. Leave it here, copy it into a kustomization that only the "
     "pipeline reads, and accept this",
 )
-_PATCHES = Rule(_HOLDS, _EDIT.remedy, _has_target)
-_IMAGES = Rule(_HOLDS, _EDIT.remedy, _has_image)
+_PATCHES = Rule(_HOLDS, _EDIT.remedy, has_target)
+_IMAGES = Rule(_HOLDS, _EDIT.remedy, has_image)
 _NAMESPACE = Rule(
     _HOLDS,
     "the pipeline does not move objects there. Set `namespace` in their kustomization.yaml",
@@ -199,7 +199,7 @@ _UNSIGNED = Rule(
     lambda value, scope: bool(value) and not (scope.source and scope.source.signatures),
 )
 _SYNC_OPTIONS = "syncPolicy.syncOptions."
-_MANUAL_FIELDS = (
+MANUAL_FIELDS = (
     "prune",
     "syncPolicy.automated.enabled",
     "syncPolicy.automated.prune",
@@ -413,7 +413,7 @@ def classify_fields(manifest: Object, scope: Scope) -> list[SyncField]:
     return list(relevant.values())
 
 
-_RENDERED_FIELDS = (
+RENDERED_FIELDS = (
     "values",
     "valuesFrom",
     "chart.spec.valuesFiles",
@@ -424,7 +424,7 @@ _RENDERED_FIELDS = (
 """The fields of a HelmRelease or Application that a ChartRelease reproduces with `from`."""
 
 
-def _list_unknown_fields(manifest: Object) -> list[str]:
+def list_unknown_fields(manifest: Object) -> list[str]:
     return [field.path for field in classify_fields(manifest, Scope()) if field.rule is _UNKNOWN]
 
 
