@@ -83,5 +83,6 @@ OPEN_FAULTS = {
     "two rollouts that both lack room take turns for ever": 3007501,
     "a wait for room at the end of retireDelay starts that delay again": 3008324,
     "larger replicas in place take free GPUs while an evicted neighbour waits for more of them": 3008453,
+    "a return of a workload without any ready pod changes its route and its replicas in one commit": 3008624,
 }
 """These still fail. `test_resizing.py` has further ones."""
