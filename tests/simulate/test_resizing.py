@@ -114,7 +114,9 @@ def test_further_replicas_in_place_start_only_if_they_fit_beside_stable(old, new
     assert_ends_on(roomy, next(filter(None, (snapshot.state.offered for snapshot in snapshots))))
 
 
-@pytest.mark.parametrize("seed", [1_000_000, 1_000_034, 1_000_035, 1_000_049, 1_000_071, 2_000_292])
+@pytest.mark.parametrize(
+    "seed", [1_000_000, 1_000_034, 1_000_035, 1_000_049, 1_000_071, 2_000_292, 2_000_689]
+)
 def test_drawn_fleet_keeps_its_invariants(seed):
     assert not run_seed(seed).failures
 

@@ -1,4 +1,4 @@
-"""Tell `gitops-rollout install` which part of an installation's folder belongs in which cluster."""
+"""The file that `init --deploy` writes for `install`: each cluster, and the manifests to apply there."""
 
 import hashlib
 import json

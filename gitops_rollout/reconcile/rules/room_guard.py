@@ -73,8 +73,8 @@ def guard_room(
         return planned  # the pods that restart first do not serve
     controls = controls_of(inputs.kind, state, state.offered)
     successor = planned.history.spec(inputs.key, planned.history[state.offered].text, controls)
-    forecast, pods = _read_forecast(inputs, planned, cluster, successor)
     ratios = _compare_replicas(inputs, planned, successor)
+    forecast, pods = _read_forecast(inputs, planned, cluster, successor, ratios)
     forecast = (
         _NEEDS_NODE if forecast.needs_node and _must_wait_for_node(inputs, before, ratios) else forecast
     )
@@ -141,9 +141,8 @@ def _count_added(room: RoomUse, ratios: Mapping[str, Fraction]) -> dict[str, Fra
     }
 
 
-def _leaves_room_for_later(inputs: PlanInput, planned: Plan, successor: Spec) -> bool:
+def _leaves_room_for_later(inputs: PlanInput, planned: Plan, ratios: Mapping[str, Fraction]) -> bool:
     """Return whether a round frees more GPUs than it uses, although the new revision needs them all."""
-    ratios = _compare_replicas(inputs, planned, successor)
     kind = inputs.kind if inputs.kind.splits else inputs.kind.under(Strategy.PARALLEL)
     for name, added in _count_added(planned.room, ratios).items():
         sizes = Sizes.of(kind, planned.state, name)
@@ -207,7 +206,11 @@ def _list_pods(
 
 
 def _read_forecast(
-    inputs: PlanInput, planned: Plan, cluster: ClusterReader | None, successor: Spec
+    inputs: PlanInput,
+    planned: Plan,
+    cluster: ClusterReader | None,
+    successor: Spec,
+    ratios: Mapping[str, Fraction],
 ) -> tuple[RoomForecast, Sequence[Object]]:
     """Return the forecast, and stable's pods."""
     if cluster is None:
@@ -231,7 +234,7 @@ def _read_forecast(
         get_if_allowed=cluster.get_if_allowed,
         leaves_gap=planned.room.leaves_gap,
         started=planned.room.started,
-        keeps_room=_leaves_room_for_later(inputs, planned, successor),
+        keeps_room=_leaves_room_for_later(inputs, planned, ratios),
     )
     return forecast, pods
 
