@@ -42,7 +42,7 @@ def _explain_uneven_rounds(policy: Policy, before: Thresholds, after: Thresholds
         fewer, more = sorted((before[name], after[name]))
         if fewer and more % fewer:
             return (
-                f"{before[name]} replicas cannot be replaced evenly by {after[name]}, so a round can stop "
-                "one more than maxUnavailable. Allow a surge to avoid that"
+                f"{before[name]} replicas cannot be replaced evenly by {after[name]}, so some rounds leave "
+                "GPUs unused, which another pod can take. Allow a surge to avoid that"
             )
     return ""

@@ -22,16 +22,10 @@ POLICIES = {
     "rounds-routed": _ROUNDS | {"gateway": _ROUTE["gateway"]},
     "rounds-service": with_service_route(_ROUNDS | {"gateway": _ROUTE["gateway"], "steps": []}, "serving"),
 }
-_ROUNDED_UP = pytest.mark.xfail(
-    strict=True, reason="a round stops two replicas, although maxUnavailable is 1"
-)
 COUNTS = [(4, 2), (6, 2), (3, 2), (2, 3), (2, 4), (4, 6), (6, 4)]
 # In place, a higher count needs free GPUs for its further replicas, and does not start without them.
 CASES = [
-    pytest.param(policy, old, new, marks=[_ROUNDED_UP] if (old, new) == (4, 6) else [])
-    for policy in POLICIES
-    for old, new in COUNTS
-    if new < old or "in-place" not in policy
+    (policy, old, new) for policy in POLICIES for old, new in COUNTS if new < old or "in-place" not in policy
 ]
 
 

@@ -11,6 +11,8 @@ With 4 replicas, no surge, 1 unavailable replica and a route, a step to 100% goe
 A gate's identity depends on these numbers, so a change of their rounding would void open gates.
 """
 
+from dataclasses import replace
+
 from gitops_rollout.rollout.allocation.model import Allocation, Counts, Division, Round, Sizes
 
 
@@ -23,7 +25,11 @@ def plan_round(sizes: Sizes, unavailable: int, smallest: int, hung: int = 0) -> 
         return None
     # A round must be able to start the candidate, to free a replica, and to move 1% of the traffic.
     least = max(smallest, sizes.to_candidate(smallest, round_up=True), -(-count // 100))
-    return Round(count, min(max(unavailable, least), count - kept), kept)
+    rounds = Round(count, min(max(unavailable, least), count - kept), kept)
+    if not sizes.differ:
+        return rounds
+    stopped = sizes.to_stable(max(unavailable, smallest, -(-count // 100)), round_up=True)
+    return replace(rounds, most_stopped=max(stopped, smallest))
 
 
 def candidate_share(now: Allocation, replicas: Counts) -> int:
@@ -200,7 +206,12 @@ def _count_kept_in_round(now: Allocation, name: str, rounds: Round) -> int:
         replaced = min(candidate.get(name, 0), _count_within(rounds.count, weight))
     else:
         replaced = _count_replaced(now, name, rounds.count)
-    return rounds.stable_minimum(replaced)
+    kept = rounds.stable_minimum(replaced)
+    if rounds.most_stopped is None:
+        return kept
+    # If 6 replicas replace 4, the first to stop makes room for only 1, and the second for 2.
+    staying = sizes.to_stable(rounds.count - replaced) - rounds.most_stopped
+    return max(kept, sizes.to_candidate(staying, round_up=True))
 
 
 def stable_beside(now: Allocation, replicas: Counts) -> dict[str, int]:

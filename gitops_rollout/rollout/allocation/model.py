@@ -65,6 +65,8 @@ class Round:
     """How many replicas may be moving at once."""
     smallest: int
     """The room that stable needs to serve. 0 in a downtime, or if stable is lost."""
+    most_stopped: int | None = None
+    """If the sizes differ: how many of stable's own replicas may stop at once."""
 
     def is_last_round(self, candidate: int) -> bool:
         """Return whether the candidate can only grow if stable stops."""
@@ -230,7 +232,7 @@ class Goal:
     replicas: Counts = field(default_factory=dict)
     weight: int = 0
     has_begun: bool = False
-    """Whether this step is the published one."""
+    """Whether the candidate has replicas that count for this step, and get their traffic before any round."""
     edits_header: bool = False
     """Whether the step still has to add or remove the canary header's rule, which is a shift of traffic."""
     may_divert: bool = False

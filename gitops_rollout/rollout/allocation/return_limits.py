@@ -103,6 +103,7 @@ def _policy_targets(now: Allocation, *, may_lack: bool) -> dict[str, int]:
         unavailable = limit.unavailable
         if limit.round is not None:
             unavailable = now.sizes(name).to_stable(limit.round.unavailable, round_up=True)
+            unavailable = min(unavailable, limit.round.most_stopped or unavailable)
         if size:
             targets[name] = max(1, size - unavailable) if may_lack else size
     return targets
@@ -120,7 +121,8 @@ def _serving_targets(now: Allocation, goal: Goal) -> dict[str, int]:
     if now.candidate.is_failing and (is_stable_up or budget.room is not Room.FREE or budget.limits_surge):
         return dict.fromkeys(targets, 1)
     usable = dict(now.candidate.ready)
-    if _must_make_room(now, goal):
+    makes_room = _must_make_room(now, goal)
+    if makes_room:
         for name, count in now.candidate.published.items():
             usable[name] = min(usable.get(name, count), count - 1)
         if not is_stable_up:  # the scheduler may have given all room to one kind of worker
@@ -129,7 +131,9 @@ def _serving_targets(now: Allocation, goal: Goal) -> dict[str, int]:
         # The candidate has all the work, and its loading replicas began before stable's new ones.
         usable = dict(now.candidate.published)
     for name in targets.keys() & usable.keys() & ready.keys():
-        targets[name] = max(1, min(targets[name], ready[name] + now.sizes(name).to_stable(usable[name])))
+        # A smaller replica counts as a whole one, or it would lose its traffic to an overloaded stable.
+        serving = ready[name] + now.sizes(name).to_stable(usable[name], round_up=not makes_room)
+        targets[name] = max(1, min(targets[name], serving))
     return targets
 
 
@@ -140,6 +144,6 @@ def _replicas_for(now: Allocation, targets: Counts) -> dict[str, int]:
     if not route.weight and not route.has_header:
         return dict.fromkeys(replicas, 0)
     for name in replicas.keys() & targets.keys():
-        share = -(-now.sizes(name).to_candidate(targets[name], round_up=True) * route.weight // 100)
+        share = -(-now.sizes(name).to_candidate(targets[name] * route.weight, round_up=True) // 100)
         replicas[name] = min(replicas[name], max(share, _count_least(now, name)))
     return replicas

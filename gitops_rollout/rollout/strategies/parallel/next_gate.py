@@ -10,7 +10,7 @@ from functools import partial
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Traffic
-from gitops_rollout.api.policy.policy import Step
+from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
@@ -31,7 +31,7 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, lowest_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.parallel import sizing
+from gitops_rollout.rollout.strategies.parallel import no_surge, sizing
 from gitops_rollout.rollout.traffic import route_gates, routing
 
 
@@ -94,7 +94,7 @@ def _stage_gate(
         Direction.FORWARD,
         to_replicas(bounds.counts, target),
         step_weight(step),
-        has_begun=state.published.step == step.name,
+        has_begun=state.published.step == step.name or _has_underused_replicas(state, now),
         edits_header=traffic_gate(Traffic(can_answer, 0)) is not None,
     )
     move = next_move(now, goal)
@@ -114,6 +114,17 @@ def _stage_gate(
     allows: Object = {"stable": dict(sorted(move.stable.items())), "step": state.published.step}
     gate = build_approval_gate(kind, history, state, DRAINED)
     return replace(gate, allows=allows, counts=bounds.counts, stable_replicas=move.stable)
+
+
+def _has_underused_replicas(state: State, now: Allocation) -> bool:
+    """Return whether the last step has left the candidate less traffic than its replicas can carry.
+
+    The next step then begins with their traffic, or its first round would be smaller than the budget. Under
+    Manual proof that would cost a merge.
+    """
+    if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < no_surge.FULL_ROUNDS_FORMAT:
+        return False
+    return now.route.weight < limits.candidate_share(now, now.candidate.published)
 
 
 def step_move(kind: Kind, history: History, state: State, partition: Thresholds, weight: int = 0) -> Move:

@@ -10,6 +10,9 @@ from gitops_rollout.rollout.state.gate import changes_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.own_sizes import Sizes
 
+FULL_ROUNDS_FORMAT = 7
+"""Earlier formats could size a round differently, and the gate that such a release has opened must stay."""
+
 
 def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
     """Return the budget of each component that is replaced without surge."""
@@ -29,7 +32,7 @@ def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
         if state.stops_stable_first or frees_lost:
             budgets[name] = Round(count, unavailable=count, smallest=0)
         elif found := plan_round(sizes, unavailable, minimums.get(name, 1), state.hungStable.get(name, 0)):
-            budgets[name] = found
+            budgets[name] = found if state.format >= FULL_ROUNDS_FORMAT else replace(found, most_stopped=None)
     return budgets
 
 
