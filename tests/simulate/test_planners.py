@@ -23,6 +23,7 @@ from tests.simulate.support.abort_sweep import start_abort
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, gpu_source
 from tests.simulate.support.graph_runs import CLUSTER
 from tests.simulate.support.mistake_sweep import lose_branch
+from tests.simulate.support.overrides import override_hold
 from tests.simulate.support.planners import (
     PARALLEL,
     WORKERS,
@@ -115,7 +116,9 @@ def test_smaller_workers_in_the_same_object_wait_for_a_decision():
     assert {count_workers(each, each.state.stable) for each in simulation._calm()} == {4}
     plan = world.services[0].last_rendered.plan
     assert (plan.hold.kind, plan.state.candidate, world.users.open_gates()) == (HoldKind.ROOM, None, [])
-    assert "--override" in plan.hold.remedy
+    override_hold(simulation)
+    list(simulation._calm())
+    assert_ends_on(simulation, plan.state.offered)
 
 
 @pytest.mark.parametrize(("policy", "warns"), [(CLUSTER, True), (PARALLEL + CLUSTER, False)])

@@ -18,6 +18,7 @@ from tests.simulate.support import graph_runs, policies
 from tests.simulate.support.fleet import Fleet
 from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, assert_ends_on, play, prepare
 from tests.simulate.support.graph_runs import CLUSTER
+from tests.simulate.support.overrides import override_hold
 from tests.simulate.support.random_policies import build_source, sized_manifest
 
 pytestmark = pytest.mark.slow
@@ -126,17 +127,7 @@ def test_larger_replica_does_not_count_on_the_gpus_that_a_neighbour_has_freed_fo
     assert not run_seed(1_000_062).failures
 
 
-@pytest.mark.parametrize(
-    "seed",
-    [
-        *range(2_000_000, 2_000_009),
-        2_000_159,
-        2_000_084,
-        pytest.param(
-            2_000_009, marks=pytest.mark.xfail(strict=True, reason="a neighbour takes the freed GPU")
-        ),
-    ],
-)
+@pytest.mark.parametrize("seed", [*range(2_000_000, 2_000_010), 2_000_159, 2_000_084])
 def test_drawn_fleet_with_fewer_replicas_keeps_its_invariants(monkeypatch, seed):
     def build_same_size(*arguments, gpus=(1, 1), **fields):
         return build_source(*arguments, gpus=(gpus[0], gpus[0]), **fields)
@@ -186,6 +177,31 @@ def test_larger_replica_in_place_stops_no_pod_until_it_has_a_node():
     fleet.pool.free += 2
     member.wake()
     fleet.run(hours=6)
+    assert (fleet.violations, member.is_updated) == ([], True)
+
+
+def test_override_lets_a_larger_replica_in_place_order_its_node():
+    source = build_source("chat", "serving", 2, {"proof": "Cluster", "steps": ["100%"]}, gpus=(1, 2))
+    fleet = Fleet([source], GpuPool(0, node_delay=timedelta(minutes=10)))
+    (member,) = fleet.members
+    fleet.run(hours=1)
+    override_hold(member.simulation)
+    member.wake()
+    fleet.run(hours=6)
+    assert member.is_updated
+
+
+def test_stable_keeps_its_count_while_an_outsider_would_get_the_freed_gpu():
+    policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "capacity": {"maxSurge": 1}}
+    fleet = Fleet([build_source("chat", "serving", 4, policy, new_replicas=3)], GpuPool(0))
+    (member,) = fleet.members
+    fleet.pool.queue_foreign_pod(fleet.now, timedelta(hours=1), patience=timedelta(hours=2))
+    fleet.run(hours=1.5)
+    snapshot = member.world.snapshot
+    assert snapshot.count(snapshot.state.stable).ready == 4
+    notes = member.world.services[0].last_rendered.plan.notes
+    assert any("stable keeps its count" in note.message for note in notes)
+    fleet.run(hours=8)
     assert (fleet.violations, member.is_updated) == ([], True)
 
 

@@ -17,9 +17,10 @@ protocols in `surroundings`.
 
 `recovery` rebuilds a lost rollout file. The other rules belong to larger features:
 
-- A full cluster: `room_guard` stops a serving pod only if its successor will get the room. `turns` lets
-  rollouts take turns, each described as a `contender`. `serving_first` keeps freed GPUs from other canaries.
-  `neighbours` withdraws a canary for a workload that lacks replicas, which `managed_pods` finds.
+- A full cluster: `room_guard` stops a serving pod only if its successor will get the room, and
+  `lower_count` does the same for a lower count. `turns` lets rollouts take turns, each described as a
+  `contender`. `serving_first` keeps freed GPUs from other canaries. `neighbours` withdraws a canary for a
+  workload that lacks replicas, which `managed_pods` finds.
 - Services: `service_discovery` finds those that follow a rollout, and `selector_overlap` lets one select both
   revisions for a while. `generated_hosts` and `lost_addresses` warn of addresses that a rename removes.
 - Routes: `policy_guard` and `idle_routes` keep requests away until a gateway's policies apply. `targets`

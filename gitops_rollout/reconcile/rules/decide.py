@@ -17,6 +17,7 @@ from gitops_rollout.reconcile.rules.deferred_edits import defer_edits
 from gitops_rollout.reconcile.rules.dry_run import hold_refused_step, refuse_controls, retry_controls
 from gitops_rollout.reconcile.rules.former_names import keep_former_names
 from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
+from gitops_rollout.reconcile.rules.lower_count import guard_lower_count
 from gitops_rollout.reconcile.rules.neighbours import observe_with_freed_room
 from gitops_rollout.reconcile.rules.policy_guard import guard_policies
 from gitops_rollout.reconcile.rules.recorded_budgets import keep_recorded_budgets
@@ -102,6 +103,8 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     lambda c: guard_policies(c.surroundings, c.published, c.plan, c.inputs, c.precomputed),
     # Keep the pods of stable that nothing could replace.
     lambda c: guard_stable(c.git, c.inputs, c.planned(), c.cluster, c.plan),
+    # Lower stable's count for a candidate only if that will get the room.
+    lambda c: guard_lower_count(c.inputs, c.published.file.state, c.planned(), c.cluster, c.plan),
     # Stop a serving pod only if its successor will get the room.
     lambda c: guard_room(c.inputs, c.published.file.state, c.planned(), c.cluster, c.plan),
     # Hold planned workers in one object that would lose GPUs.

@@ -85,7 +85,7 @@ def guard_room(
     if cluster is not None and cluster.is_unreachable and is_observed:
         return replan(inputs.with_holds(Hold(HoldKind.CLUSTER_UNREACHABLE, "the cluster, to check for room")))
     if check in (RoomCheck.CONTESTED, RoomCheck.BLOCKED):
-        obstacle = _describe_obstacle(forecast, check)
+        obstacle = describe_obstacle(forecast)
         hold = _build_hold(inputs, planned, forecast, obstacle)
         held = replan(inputs.with_holds(hold))
         if not held.room.replaced:  # otherwise it was merged or overridden
@@ -169,7 +169,7 @@ def _find_return_hold(
     if stable is None:
         return None
     try:
-        pods = _list_pods(inputs, before, cluster, leaving=before.candidate, successor=before.stable)
+        pods = list_leaving_pods(inputs, before, cluster, leaving=before.candidate, successor=before.stable)
     except ClusterUnavailable:
         return None  # stable's pods are not counted either, so nothing moves
     wait = inputs.observation.capacity_waits.get(before.stable)
@@ -187,11 +187,11 @@ def _find_return_hold(
     )
     if not forecast.ahead:
         return None
-    message = f"room for stable: {_describe_obstacle(forecast, _classify(forecast))}. {forecast.remedy}"
+    message = f"room for stable: {describe_obstacle(forecast)}. {forecast.remedy}"
     return Hold(HoldKind.ROOM, message, _name_pods(forecast), remedy=forecast.remedy)
 
 
-def _list_pods(
+def list_leaving_pods(
     inputs: PlanInput, state: State, cluster: ClusterReader, *, leaving: str | None, successor: str | None
 ) -> list[Object]:
     """Return the pods of the objects of the revision `leaving`, without those that run its successor."""
@@ -217,7 +217,7 @@ def _read_forecast(
         return RoomForecast(unchecked="the service reads no cluster"), ()
     state = planned.state
     try:
-        pods = _list_pods(inputs, state, cluster, leaving=state.stable, successor=state.offered)
+        pods = list_leaving_pods(inputs, state, cluster, leaving=state.stable, successor=state.offered)
     except ClusterUnavailable:
         return RoomForecast(unchecked="stable's pods could not be listed"), ()
     is_loading = any(
@@ -260,8 +260,8 @@ def _name_unlabelled_pods(forecast: RoomForecast) -> tuple[str, ...]:
     )
 
 
-def _describe_obstacle(forecast: RoomForecast, check: RoomCheck) -> str:
-    whose = "another rollout's pending pods" if check is RoomCheck.CONTESTED else "pending pods"
+def describe_obstacle(forecast: RoomForecast) -> str:
+    whose = "another rollout's pending pods" if _classify(forecast) is RoomCheck.CONTESTED else "pending pods"
     return forecast.misfit or f"{whose} would take the freed GPUs first ({first_few(_name_pods(forecast))})"
 
 

@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.strategy import Strategy
@@ -91,7 +92,7 @@ def _describe_waiting_counts(kind: Kind, old: Spec, new: Spec) -> str:
         return f"{written} is for replicas of another size. If stable has to start, it gets as many GPUs"
     has_own_object = strategy_traits(kind).object_per_revision
     if not is_resized(kind, old, new):
-        until = "the new revision takes over or needs its GPUs" if has_own_object else "the first step"
+        until = "the new revision takes over or can use its GPUs" if has_own_object else "the first step"
         return (
             f"{written} came with other pods, so stable keeps {kept} until {until}, and an abort restores "
             "that. A commit that changes only the count still scales stable"
@@ -135,6 +136,9 @@ def needs_room_of_stable(inputs: PlanInput, state: State, history: History) -> b
         for revision in (state.stable, state.candidate or "")
     )
     if state.runs_without_stable or not compete_for_gpus(stable, candidate):
+        return False
+    promoted = state.approvals.promotion
+    if inputs.desired.find_hold(HoldKind.ROOM) and not (promoted and promoted.override):
         return False
     if is_forced_to_surge(kind, state, candidate):
         return True
