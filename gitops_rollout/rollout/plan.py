@@ -379,8 +379,10 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         builder = builder.note(objection.code, objection.message)
     gate_timing = timing.gate_timing(inputs, builder, gate)
     missing = advance.missing_facts(inputs, builder, gate)
-    # Room is checked throughout a drain, so that replicas which must stay get their traffic back at once.
-    is_ready = gate_timing.may_open and all(fact.type is FactType.DRAINED for fact in missing)
+    # Room is checked throughout a drain and `retireDelay`, so that replicas which must stay get their traffic
+    # back at once.
+    is_delayed = state.since.idle is not None and gate_timing.opens_at is not None and not gate_timing.hold
+    is_ready = (gate_timing.may_open or is_delayed) and all(fact.type is FactType.DRAINED for fact in missing)
     room = _find_room_use(inputs, builder, gate if is_ready else None)
     return Plan(
         state=state,
@@ -408,7 +410,9 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
         takes_proven_gate=builder.takes_proven_gate,
-        room=replace(room, awaits_drain=True) if room.replaced and missing and is_ready else room,
+        room=replace(room, awaits_drain=True)
+        if room.replaced and is_ready and (missing or is_delayed)
+        else room,
     )
 
 

@@ -7,6 +7,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.own_counts import OwnCounts, read_own_counts
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.plan import Plan, Progress
 from gitops_rollout.rollout.state.clocks import last_progress
@@ -107,6 +108,14 @@ class Contender:
         health = self.state.health
         is_loading = health is not None and health.notServingSince is not None
         return is_loading and not self.takes_gate and self.is_canary
+
+    @property
+    def may_leave_gpus_unused(self) -> bool:
+        """Whether GPUs that its round has freed can look free, because no successor has them yet."""
+        state = self.state
+        own = read_own_counts(state.accepted.controls)
+        old, new = (own.get(name or "", OwnCounts({})).replicas for name in (state.stable, state.candidate))
+        return old != new or self._has_terminating_pods or state.published.traffic_percent == 100
 
     @property
     def _has_terminating_pods(self) -> bool:

@@ -140,9 +140,11 @@ def _claims_free_gpus(other: Contender, growing: Contender, now: datetime) -> bo
         return True
     if other.room.replaced:  # of two that stop pods, only one may wait for the other
         return other.room.needs_free_gpus and other.takes_gate and other.key < growing.key
+    if not other.room.has_given_up or not other.may_leave_gpus_unused:
+        return False
     health = other.state.health
     is_loading = health is not None and health.notServingSince is not None and not other.waits
-    return other.room.has_given_up and (is_loading or other.idle_time(now) < 1)
+    return is_loading or other.idle_time(now) < 1
 
 
 def _is_exposed(rival: Contender, now: datetime) -> bool:
