@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from datetime import timedelta
 
 from gitops_rollout.api.policy.policy import Step
+from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
@@ -70,8 +71,9 @@ def checks_have_passed(service: SimulatedService) -> str:
     # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
     # hold that round. Its traffic then follows as that of any step does.
     has_grown = is_lower(rendered.plan.state.partition or {}, state.partition or {})
-    if _exceeds_step(service, state, step) and (has_grown if taken else gate and gate.partition is not None):
-        # That first round is past. The step's further ones wait only for a check that fails.
+    is_round = has_grown if taken else gate and gate.partition is not None
+    if is_round and _exceeds_step(service, state, step, state.lowest_partition):
+        # That first round is past, even if it was postponed. Further ones wait only for a check that fails.
         failed = (
             check.name
             for check in step.checks
@@ -94,13 +96,15 @@ def checks_have_passed(service: SimulatedService) -> str:
     return f"{next_step} follows {step.name} without proof of: {missing[0]}" if missing else ""
 
 
-def _exceeds_step(service: SimulatedService, state: State, step: Step) -> bool:
-    """Return whether a candidate under `maxSurge` has more replicas than a step gives it."""
+def _exceeds_step(
+    service: SimulatedService, state: State, step: Step, partition: Thresholds | None = None
+) -> bool:
+    """Return whether a candidate under `maxSurge` exceeds a step, at this partition or else its own."""
     if state.accepted.parsed_policy.capacity.max_surge is None:
         return False
     kind = _kind(service, state)
     minimums = kind.guarantees(state.accepted.controls).min_replicas
-    partition = state.partition or {}
+    partition = partition or state.partition or {}
     return any(
         count - partition.get(name, count)
         > max(count_step_replicas(kind, state, step, name, count), minimums.get(name, 1))

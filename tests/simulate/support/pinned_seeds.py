@@ -63,10 +63,13 @@ FOUND_FAULTS = {
     "a pending pod took the GPUs that a round had left unused, and stable could not return": 3007362,
     "a larger replica in place stopped its predecessor before its node had come": 3007384,
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
+    "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
+    "a wait for room at the end of retireDelay started that delay again": 3008324,
+    "a neighbour's round of the same size started the last drain again": 3005818,
+    "a round that resumed after a postponement counted as the first of its step": 3009152,
 }
 
 OPEN_FAULTS = {
-    "the round after a header step is smaller than maxUnavailable, which costs one more round": 900169,
     "a replica in place stays idle at a header step for as long as a failed check holds it": 900269,
     "a Manual rollout in place loses its only GPU to the pending pods of another": 900309,
     "a Manual rollout keeps the GPU that a neighbour lacks": 900739,
@@ -81,8 +84,10 @@ OPEN_FAULTS = {
     "a canary that has given way once does not give way again to the same pending pod": 3005491,
     "a neighbour takes the GPU that a round in place has left unused": 3007767,
     "two rollouts that both lack room take turns for ever": 3007501,
-    "a wait for room at the end of retireDelay starts that delay again": 3008324,
     "larger replicas in place take free GPUs while an evicted neighbour waits for more of them": 3008453,
     "a return of a workload without any ready pod changes its route and its replicas in one commit": 3008624,
+    "the pending pods of a Whole graph in mid-update take the GPU of an evicted neighbour": 3008761,
+    "another team's pod arrives while the sync of a round stalls": 3009049,
+    "cleanup: Deadline completes a Manual rollout while a stalled sync keeps stable running": 3007701,
 }
 """These still fail. `test_resizing.py` has further ones."""
