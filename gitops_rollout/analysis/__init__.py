@@ -6,7 +6,7 @@ checks (presets), and `custom_check` the queries that users write.
 
 - Reading metrics: `preset_queries` has the PromQL and returns `counts`, which `units` converts to requests.
   `stored_labels` chooses how to select pods, and `exported_engines` detects their engine.
-  `series_origin` detects series of another cluster.
+  `series_origin` detects series of another cluster, and `deleted_pods` keeps it from doubting our own.
 - Statistics: `comparisons` derives limits from stable, and `significance` rules out chance.
 - Errors: `lost_requests` compares refused and unfinished requests, and `client_mistakes` allows for bad ones.
   `silence` detects a candidate that completes nothing, and `answer_endings` one whose answers end wrongly.

@@ -20,6 +20,7 @@ from gitops_rollout.analysis.arrivals import (
     engine_counter_selectors,
     without_rises,
 )
+from gitops_rollout.analysis.deleted_pods import DeletedPods
 from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.analysis.in_flight_query import (
     are_frontends_unused,
@@ -101,6 +102,7 @@ class MetricsObserver:
     """The labels that `metrics` adds to every query."""
     find_rival: Callable[[WorkloadKey], str] | None = None
     """Set if other clusters' pipelines use this Prometheus. Names one that has a workload, or returns ""."""
+    deleted_pods: DeletedPods = field(default_factory=DeletedPods)
 
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
@@ -110,6 +112,10 @@ class MetricsObserver:
         state = published.file.state
         kind, policy = inputs.kind.under(state.strategy), state.accepted.parsed_policy
         self.repeatable.pop(inputs.key, None)
+        if state.candidate is None:
+            self.deleted_pods.forget(inputs.key)
+        else:
+            self.deleted_pods.record(inputs.key, inputs.observation.pod_identifiers, inputs.now)
         soak = current_soak(kind, inputs.key, published.history, state, inputs.now)
         cluster_proof = policy.proof is Proof.CLUSTER
         if soak is None or (self.metrics is None and not cluster_proof):
@@ -282,6 +288,7 @@ class MetricsObserver:
         self, key: WorkloadKey, subject: QuerySubject, pods: OwnPods, since: datetime, now: datetime
     ) -> Doubt | None:
         """Return why a revision's series may be another cluster's. Raises MetricsUnavailable."""
+        pods = self.deleted_pods.add_to(key, pods, now)
 
         def judge(start: datetime) -> Doubt | None:
             targets = read_targets(subject, start, now, self.metrics.at) if self.metrics else ()

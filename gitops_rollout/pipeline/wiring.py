@@ -13,6 +13,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self
 
+from gitops_rollout.analysis.deleted_pods import DeletedPods
 from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.settings.settings import (
     ConfigMapMode,
@@ -121,6 +122,8 @@ class PipelineParts:
     """Set by the service and by `once`, which outlive the probes that a full pass starts."""
     outage_log: OutageLog | None = None
     """Set by the service, which keeps it in memory too."""
+    deleted_pods: DeletedPods = field(default_factory=DeletedPods, kw_only=True)
+    """The service keeps them from pass to pass."""
 
     @classmethod
     @contextmanager
@@ -271,7 +274,12 @@ class PipelineParts:
             return ""
 
         labels = self.pipeline.metrics.match_labels if self.pipeline.metrics else ()
-        return MetricsObserver(self.metrics, match_labels=labels, find_rival=find_rival if rivals else None)
+        return MetricsObserver(
+            self.metrics,
+            match_labels=labels,
+            find_rival=find_rival if rivals else None,
+            deleted_pods=self.deleted_pods,
+        )
 
     # Cluster
 

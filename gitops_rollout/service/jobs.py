@@ -19,6 +19,7 @@ from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING
 
+from gitops_rollout.analysis.deleted_pods import DeletedPods
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import repository_id
@@ -95,6 +96,7 @@ class ServiceJobs:
     outage_monitors: dict[str, OutageMonitor] = field(default_factory=dict)
     """By pipeline name."""
     outage_logs: dict[str, OutageLog] = field(default_factory=dict)
+    deleted_pods: dict[str, DeletedPods] = field(default_factory=dict, kw_only=True)
     """By pipeline name."""
     overdue_heads: dict[str, str] = field(default_factory=dict)
     """Pipeline of another replica → the output commit on which the last preview found a rollback due."""
@@ -228,6 +230,7 @@ class ServiceJobs:
         """Give a pass the clock, and the objects that outlive it."""
         runner.commands_lock, runner.clock = self.commands_locks[name], partial(datetime.now, UTC)
         runner.prober = self.probers.setdefault(name, Prober(lambda: self.watches.request_pass(name)))
+        runner.deleted_pods = self.deleted_pods.setdefault(name, DeletedPods())
 
     def run_urgent_pass(self, name: str, turn: int) -> None:
         """Carry out the aborts and rollbacks of a pipeline that is in a long pass.
@@ -281,6 +284,7 @@ class ServiceJobs:
         self.parking_monitors.pop(name, None)
         self.outage_monitors.pop(name, None)
         self.outage_logs.pop(name, None)
+        self.deleted_pods.pop(name, None)
         self.overdue_heads.pop(name, None)
         self.board.forget(name)
         self.metrics.forget(name)

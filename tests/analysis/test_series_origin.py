@@ -1,8 +1,14 @@
 """Which arrangements of scraped pods count as several clusters."""
 
+from dataclasses import replace
+from datetime import timedelta
+
 import pytest
 
+from gitops_rollout.analysis import observer
+from gitops_rollout.analysis.deleted_pods import DeletedPods
 from gitops_rollout.analysis.series_origin import find_doubt, keep_proven
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.pod_identifiers import identify_pods
 from gitops_rollout.ports import Series
 from tests.analysis.support.vllm_history import NOON
@@ -87,3 +93,24 @@ def test_a_drain_keeps_no_series_if_two_clusters_share_an_address():
 def test_a_scraped_pod_that_the_cluster_does_not_show_is_doubted(label):
     doubt = judge([target(**{label: "a"}), target(OTHER, pod="chat-7", **{label: "b"})], PODS)
     assert ('"a"' if label != "hall" else "chat-7, which this cluster does not show") in str(doubt)
+
+
+class Scraped:
+    """A Prometheus that has scraped our pod and `chat-7` within the last minute."""
+
+    def at(self, _query, moments):
+        samples = ((moments[-1].timestamp(), 1.0),)
+        return [replace(each, samples=samples) for each in (target(), target(OTHER, pod="chat-7"))]
+
+
+@pytest.mark.parametrize(
+    ("was_ours", "minutes", "is_doubted"), [(True, 1, False), (True, 4, True), (False, 1, True)]
+)
+def test_a_pod_that_this_cluster_has_just_deleted_is_not_doubted(monkeypatch, was_ours, minutes, is_doubted):
+    monkeypatch.setattr(observer, "read_targets", lambda _subject, _since, now, query: query("", [now]))
+    key, deleted = WorkloadKey("serving", "ModelServing", "chat"), DeletedPods()
+    deleted.record(key, PODS | ({"chat-7": ("10.9.0.1",)} if was_ours else {}), NOON - timedelta(hours=1))
+    deleted.record(key, PODS, NOON)
+    now = NOON + timedelta(minutes=minutes)
+    doubt = observer.MetricsObserver(Scraped(), deleted_pods=deleted).find_doubt(key, None, PODS, now, now)
+    assert (doubt is not None) == is_doubted
