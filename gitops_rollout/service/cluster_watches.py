@@ -132,10 +132,10 @@ class ClusterWatch:
         self._request_pass_once_settled(report)
 
     def _request_pass_once_settled(self, report: Report) -> None:
-        published = (workload.state for workload in report.workloads if workload.change_summary)
-        waits = {
-            state.accepted.parsed_policy.timeouts.settle for state in published if state and state.candidate
-        }
+        published = (
+            each.state for each in report.workloads if each.change_summary and each.depends_on_cluster
+        )
+        waits = {state.accepted.parsed_policy.timeouts.settle for state in published if state}
         for seconds in waits:
             Thread(target=self._request_pass_after, args=(seconds,), daemon=True).start()
 

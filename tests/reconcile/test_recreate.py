@@ -187,6 +187,17 @@ def test_published_step_requests_a_pass_when_it_has_settled(owner):
     assert waits.get(timeout=60) == 10
 
 
+def test_new_revision_requests_a_pass_for_its_first_step(owner):
+    waits = Queue()
+    watch = ClusterWatch("test", pytest.fail, pytest.fail, stopped=SimpleNamespace(wait=waits.put))
+    owner.adopt(**RECREATE)
+    owner.write("new")
+    offer = owner.turn(seconds=30)
+    assert (bool(offer.state.offered), offer.state.candidate) == (True, None)
+    watch.update_after_pass(Report("test", "", "", (offer,)))
+    assert waits.get(timeout=60) == 10
+
+
 def test_opting_out_and_in_without_a_cluster_restarts_nothing(world):
     policy = rollout("Deployment", None, **RECREATE)
     world.workload = WorkloadKey("serving", "Deployment", "chat")
