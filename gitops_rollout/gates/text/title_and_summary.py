@@ -34,6 +34,7 @@ from gitops_rollout.gates.text.step_phrases import (
 from gitops_rollout.gates.text.what_changes_section import describe_change
 from gitops_rollout.rollout.state.approvals import ApprovalLoss
 from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
+from gitops_rollout.rollout.state.facts import UNCONTESTED, Answer
 from gitops_rollout.rollout.state.gate import (
     ATTACH,
     COMPLETE,
@@ -188,10 +189,13 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
 
 def _describe_checks(context: GateContext, gate: Gate) -> str:
     """State whether the service or the reviewer checks the cluster, and the results of the checks."""
+    uncontested = context.observation.findings.get(UNCONTESTED)
     if not is_checked_by_service(context.state, gate):
         cluster = "the cluster was not checked automatically; confirm the list below before you merge"
     elif waived := describe_waived_facts(context, gate):
         cluster = f"the cluster has not shown that {', or that '.join(waived)}"
+    elif gate.step == ATTACH and uncontested is not None and uncontested.answer is Answer.NO:
+        cluster = f"another route competes with this one: {uncontested.description}"
     else:
         cluster = "the cluster was checked automatically before this gate opened"
     return "; ".join([*summarize_metric_checks(context), cluster])

@@ -48,6 +48,14 @@ def test_a_catch_all_behind_the_replaced_route_is_not_a_conflict() -> None:
     )
 
 
+def test_a_route_that_loses_only_by_its_age_would_win_against_the_generated_route() -> None:
+    replaced, unused = route("chat", "/v1"), route("unused", "/v1")
+    replaced["metadata"]["creationTimestamp"] = "2026-01-01T00:00:00Z"
+    unused["metadata"]["creationTimestamp"] = "2026-02-01T00:00:00Z"
+    finding = check_route_uncontested(gateway_policy("chat"), "serving", (replaced, unused))
+    assert (finding.answer, "serving/unused" in finding.description) == (Answer.NO, True)
+
+
 def test_routes_of_other_gateways_are_ignored() -> None:
     routes = (route("other", "/v1", {"name": "inside"}),)
     assert check_route_uncontested(gateway_policy(), "serving", routes).answer is Answer.YES

@@ -1,5 +1,7 @@
 """Test the canary of example 05 on a real API server. Users only merge the gates of its four steps."""
 
+import yaml
+
 from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import Stage
@@ -27,6 +29,17 @@ def test_a_pool_that_selects_no_ready_pod_gets_no_traffic(canary: Stage) -> None
     canary.change("5c4b7d9f8", HASH, "rollout.yaml")
     canary.until("Stable")
     assert canary.routes() == ["chat-rollout"]
+
+
+def test_a_route_that_would_take_the_traffic_is_named_in_the_gate_attach(canary: Stage) -> None:
+    unused = yaml.safe_load(gitrepo.read(canary.team.source, "main", "specs/route.yaml"))
+    unused["metadata"]["name"] = "unused"
+    unused["spec"]["rules"][0]["backendRefs"][0]["name"] = "other"
+    assert canary.server.apply(unused, "httproutes", manager="kubectl").status == 201
+    branch = canary.until("Attaching", merges=0).gate_branch
+    assert canary.routes() == ["chat", "unused"]
+    message = gitrepo.git(canary.team.output, "log", "-1", "--format=%B", branch)
+    assert "/unused also matches chat.example.com/v1/chat" in message
 
 
 def test_the_shipped_observe_role_is_enough_to_advance(canary: Stage) -> None:

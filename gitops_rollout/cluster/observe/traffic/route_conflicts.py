@@ -1,4 +1,4 @@
-"""Check that a new HTTPRoute would not take requests away from another route.
+"""Check that a new HTTPRoute would neither take requests from another route nor lose its own to one.
 
 A sample request is built for each hostname and match of the new route, and resolved by the Gateway API's
 precedence rules against the live routes on the same Gateways.
@@ -15,7 +15,7 @@ from gitops_rollout.traffic.gateway_api.precedence import Request, request_for, 
 
 
 def check_route_uncontested(route_settings: Gateway, namespace: str, routes: Listed) -> Finding:
-    """Check that only the route being replaced, if any, serves the new route's requests today.
+    """Check that no other route serves the new route's requests, today or once the replaced route is gone.
 
     `route_settings` is the policy's description of the new route, not a Gateway object. Its `replaces` names
     the route that the user allows it to take over from. `routes` holds all HTTPRoutes of the cluster.
@@ -37,11 +37,21 @@ def _check_route(route_settings: Gateway, namespace: str, routes: Sequence[Objec
         for route in same_gateway
         if route not in replaced and _route_key(route) != (namespace, route_settings.name)
     ]
+    # Of two equal matches, the older route wins, and the new route will be the youngest.
+    successors = [{**route, "metadata": {}} for route in replaced]
     for request in _sample_requests(route_settings):
         # If adding the other routes changes where a request goes, one of them serves it.
         if route_request([*replaced, *others], request) != route_request(replaced, request):
             other = next(route for route in others if route_request([route], request) is not None)
             message = f"HTTPRoute {'/'.join(_route_key(other))} serves {request.host}{request.path} already"
+            return Finding(Answer.NO, message)
+        if route_request([*successors, *others], request) != route_request(successors, request):
+            winner = route_request(others, request)
+            other = next(route for route in others if route_request([route], request) == winner)
+            message = (
+                f"HTTPRoute {'/'.join(_route_key(other))} also matches {request.host}{request.path}, and "
+                "would take those requests because it is older than the generated route"
+            )
             return Finding(Answer.NO, message)
     return Finding(Answer.YES)
 
