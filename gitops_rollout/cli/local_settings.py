@@ -1,8 +1,8 @@
 """Choose the settings with which `diff` and `validate` read local files.
 
-Like the other commands, they use ./gitops-rollout.yaml if it is there, unless its pipeline does not read
-those files. Unlike the others, they also work without it, with the default of every setting. Its `limits`
-belong to no pipeline, and always apply.
+Settings that the user names, with `--config` or `--pipeline`, are always used. Otherwise
+./gitops-rollout.yaml is used if it is valid and its pipeline reads the files in the arguments. If not, the
+commands warn, and take only the `limits` on file sizes from it. Without a settings file, the defaults apply.
 """
 
 from collections.abc import Callable, Sequence
@@ -30,10 +30,14 @@ def select_pipelines(
     checkout: Path | None,
     is_contained: Callable[[Pipeline], bool],
 ) -> tuple[Settings, Sequence[Pipeline]]:
-    """Return the settings and the pipelines to read with. Raises BadSettings if those named are unusable.
+    """Return the settings and the pipelines to read with.
 
-    Of several pipelines, those that the arguments contain are returned. The file at the root of `checkout`
-    is used if the current folder has none.
+    `reads_arguments` tells whether the command's arguments lie within a pipeline's `source.paths`.
+    `is_contained` tells the reverse: whether an argument, such as a whole checkout, includes those paths.
+    If the settings have several pipelines and `name` is None, each contained pipeline is returned.
+
+    If the current folder has no settings file, the one at the root of `checkout` is used. Raises BadSettings
+    if the user has named a file or a pipeline that cannot be used.
     """
     is_named = config is not None or name is not None
     named_file = config

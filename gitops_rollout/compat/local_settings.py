@@ -13,9 +13,6 @@ def select_local_settings(
     reads_arguments: Callable[[Pipeline], bool] = lambda _: True,
     checkout: Path | None = None,
 ) -> tuple[Settings, Pipeline]:
-    """Return the settings and the pipeline to read with. Raises BadSettings if those named are unusable.
-
-    The file at the root of `checkout` is used if the current folder has none.
-    """
+    """Return the settings and the pipeline to read with. See `select_pipelines`."""
     settings, (pipeline,) = select_pipelines(config, name, reads_arguments, checkout, lambda _: False)
     return settings, pipeline

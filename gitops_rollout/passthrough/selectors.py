@@ -106,7 +106,7 @@ def read_sender(key: ObjectKey, manifest: Object, file: str = "", document: int 
 def list_senders(
     finder: InboundFinder, exposure: Exposure, after: Exposure | None = None
 ) -> Iterator[Sender]:
-    """Yield the selecting objects beside a workload, and all ways to its backends that `after` lacks."""
+    """Yield the selecting objects beside a workload, and the senders to backends that `after` lacks."""
     for index in finder.indexes:
         for key, value in index.list_selecting(_SELECTING_KINDS, finder.namespace, exposure.pods):
             if key not in finder.replaced and finder.without_followed([(key.kind, key.name)]):
