@@ -9,8 +9,8 @@
         assert ...
 
 A block marked `sh` holds commands. In a block marked `console` each command starts with `$ `, and the lines
-after it must appear in its output, in that order. There `…` matches any text, a hash matches any hash, a time
-or duration matches any other, and the amount of white space does not matter.
+after it must be whole lines of its output, in that order. Other lines may be left out. A hash matches any
+hash, a time or duration matches any other, and the amount of white space does not matter.
 
 Each command must exit with 0, unless it ends with a comment such as `# exits with 3`. The working directory
 and variables carry over to the next command. The test fails if it leaves a command of its sections unrun.
@@ -113,21 +113,18 @@ def is_under(item: Block | Command, headings) -> bool:
 def missing_lines(shown, output: str) -> list[str]:
     """Return the lines of `shown` from the first one that `output` lacks at its place."""
     printed = (" ".join(line.split()) for line in output.splitlines())
-    wanted = [line for line in shown if line.strip() != "…"]
-    for index, line in enumerate(wanted):
+    for index, line in enumerate(shown):
         pattern = _line_pattern(line)
         if not any(pattern.fullmatch(candidate) for candidate in printed):
-            return wanted[index:]
+            return list(shown[index:])
     return []
 
 
 def _line_pattern(line: str) -> re.Pattern[str]:
     def translate(part: str) -> str:
-        if part.strip() == "…":
-            return ".*"
         return next((f"(?:{form})" for form in (_HASH, _TIME) if re.fullmatch(form, part)), re.escape(part))
 
-    return re.compile("".join(map(translate, re.split(f"( ?… ?|{_HASH}|{_TIME})", " ".join(line.split())))))
+    return re.compile("".join(map(translate, re.split(f"({_HASH}|{_TIME})", " ".join(line.split())))))
 
 
 class Guide:

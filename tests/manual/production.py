@@ -88,6 +88,9 @@ class Production:
         self.url = f"{gitea.url}/{self.repository}.git"
         self.settings, self.now = None, datetime.now(UTC) - _PASS
         self.merged, self.engines = [], Engines(self.server, NAMESPACE)
+        if tool.name == "argocd":
+            guide.replace("has Flux", "has Argo CD")
+            guide.replace("Kustomization/models -n flux-system", "Application/models -n argocd")
 
     def create_repository(self, files):
         """Create the repository and the service's account, and leave the shell in a checkout."""

@@ -26,8 +26,9 @@ def test_slow_revision_is_rolled_back_and_can_be_retried(guide, server, tmp_path
         guide.replace("--context production", f"{stage.team.source} {stage.team.output} --context test")
         guide.replace("http://prometheus.monitoring:9090", url)
         guide.replace("gateways/edge", f"{stage.namespace}/inference-gateway")
+        guide.replace("-n serving", f"-n {stage.namespace}")
 
-        guide.run(until="gitops-rollout status")
+        guide.run(until="gate retry")
         (pipeline,) = yaml.safe_load((guide.folder / "gitops-rollout.yaml").read_bytes())["pipelines"]
         pipeline["cluster"]["kubeconfig"] = str(tmp_path / "kubeconfig")
         stage.settings["pipelines"] = [pipeline]
@@ -35,6 +36,7 @@ def test_slow_revision_is_rolled_back_and_can_be_retried(guide, server, tmp_path
         journey.run()
         assert (journey.status.reason, stage.merged) == ("Failed", [])
         assert {version(pod) for pod in journey.pods} == {OLD}
+        assert "Rolled back: failed check ttft" in guide.shell("gitops-rollout status chat")
 
         guide.run()
         assert status_of(stage.stands()).reason != "Failed"

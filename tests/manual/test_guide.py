@@ -53,11 +53,13 @@ def test_output_that_differs_from_the_page_fails(tmp_path):
 @pytest.mark.parametrize(
     ("shown", "missing"),
     [
-        (["stable  rdd9ece0818  5/5 for 12m", "…", "last"], []),
-        (["stable … 5/5 …"], []),
+        (["stable  rdd9ece0818  5/5 for 12m", "last"], []),
+        (["stable … 5/5 …"], ["stable … 5/5 …"]),
+        (["first", "…"], ["…"]),
+        (["stable"], ["stable"]),
         (["stable rdd9ece0818 4/5 for 12m"], ["stable rdd9ece0818 4/5 for 12m"]),
         (["last", "first"], ["first"]),
     ],
 )
-def test_only_hashes_times_and_ellipses_are_wildcards(shown, missing):
+def test_only_hashes_and_times_are_wildcards(shown, missing):
     assert missing_lines(shown, "first\nstable r0123456789 5/5 for 3s\nlast\n") == missing

@@ -52,6 +52,7 @@ def stage(guide, server, tmp_path):
         "modelName: chat\n  loraAdapters: [chat-legal]", f"modelName: {example.namespace}", "route.yaml"
     )
     guide.replace("/serving/", f"/{example.namespace}/")
+    guide.replace("-n serving", f"-n {example.namespace}")
     guide.shell(f"git clone {example.team.source} .")
     guide.shell(f"gitops-rollout init --commit --kubeconfig {tmp_path}/kubeconfig --context test; git push")
     settings = yaml.safe_load((guide.folder / "gitops-rollout.yaml").read_text(encoding="utf-8"))

@@ -32,7 +32,7 @@ def demo(tmp_path_factory):
 
 def test_story_has_a_respelling_a_full_canary_and_an_abort(demo):
     story = [
-        "2. … nothing restarts ○○○○ stable",
+        '2. Rewrite "gpu: 1" as "1000m": nothing restarts ○○○○ stable',
         "merge gate half-traffic ○○○○●●● 50% traffic",
         "merge gate all-traffic ○○●●●● 100% traffic",
         "the service removes unused pods ●●●● stable",
@@ -48,7 +48,7 @@ def test_simulated_scene_rolls_back_without_a_merge(demo):
         "5. Simulated: 0.11.0 fails 5% of its requests, and nobody is watching",
         "the service starts a canary ●●●●◆ 0% traffic",
         "the service shifts traffic ●●●●◆ 10% traffic",
-        "errors: share of failed requests 5% (limit 1%), … requests in …",
+        "errors: share of failed requests 5% (limit 1%), 510 requests in 4m15s",
         "the service rolls back ●●●●◆ 0% traffic",
         "the service removes unused pods ●●●● rolled back",
     ]
@@ -56,15 +56,20 @@ def test_simulated_scene_rolls_back_without_a_merge(demo):
 
 
 def test_last_scene_points_to_the_open_gate(demo):
-    story = ["6. Revert the bad update…", "● dgd/answers 1/1 needs approval…", "Start with dgd/answers."]
+    story = [
+        "6. Revert the bad update. Update a Dynamo graph, and start a Deployment's canary",
+        "● dgd/answers 1/1 needs approval: update all pods; dynamo 1.1.0 → 1.1.1",
+        "Start with dgd/answers.",
+    ]
     assert missing_lines(story, demo[1]) == []
 
 
 def test_the_probe_stops_wrong_answers_before_any_traffic(demo):
     scene = demo[1].partition("\n7. ")[2]
     story = [
-        "failed: … the candidate gives wrong answers, unlike stable (7 of 7)",
-        '"What is the capital of France?" … Paris, … Sydney, …',
+        "failed: /v1/chat/completions of chat: the candidate gives wrong answers, unlike stable (7 of 7)",
+        '"What is the capital of France?" content "The answer is Paris, as far as '
+        'content "The answer is Sydney, as far as',
         "the service starts a canary ●●●●◆ 0% traffic",
         "the service removes unused pods ●●●● rolled back",
     ]
@@ -72,7 +77,7 @@ def test_the_probe_stops_wrong_answers_before_any_traffic(demo):
 
 
 def test_a_deployment_is_left_in_its_canary(demo):
-    assert missing_lines(["◐ deploy/coder 1/2 soaking…"], demo[1]) == []
+    assert missing_lines(["◐ deploy/coder 1/2 soaking, 60m left; vllm 0.10.1 → 0.10.2"], demo[1]) == []
 
 
 def test_the_check_of_the_simulated_scene_passes_a_version_within_its_limit():
@@ -117,7 +122,8 @@ def test_options_show_every_command_and_serve_the_dashboard(tmp_path):
     assert ("serving/coder" in page, "Soaking" in page) == (True, True)
     shown = [
         "$ gitops-rollout once",
-        "$ git -C output pull … gitops-rollout/gate/…",
+        "$ git -C output pull --quiet --no-ff --no-edit origin "
+        "gitops-rollout/gate/serving/ms-chat/1-canary-7c99958a",
         "$ gitops-rollout abort chat",
     ]
     assert missing_lines(shown, log.read_text(encoding="utf-8")) == []

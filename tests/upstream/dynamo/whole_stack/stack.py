@@ -199,5 +199,4 @@ def start_stack(guide, folder):
         parts.enter_context(repeating(stack.observe, 1))
         guide.stand_in("docker")
         guide.replace("http://prometheus.monitoring:9090", f"http://{monitoring.ADDRESS}")
-        guide.replace("ms/chat", "dgd/chat")
         yield stack
