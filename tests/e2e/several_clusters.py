@@ -30,8 +30,10 @@ from tests.e2e.forge import Forge
 from tests.e2e.stack import report
 from tests.servers import api_server, engine, gitea
 from tests.servers.sync_tools.objects import Objects
+from tests.upgrade.unpacking import unpack_release
 
 STAGING, FIRST, SECOND = NAMES = "staging", "prod-eu", "prod-us"
+LAST_RELEASE = "b703a9ee"
 REQUESTS_PER_SECOND = 60
 """For each pod that the Service selects."""
 SPEC = """\
@@ -154,8 +156,10 @@ def version_of(pod):
 
 
 class Fleet:
-    def __init__(self, folder, parts):
+    def __init__(self, folder, parts, release=None):
         self.folder, self.parts, self.clusters, self.service = folder, parts, {}, None
+        self.release = release
+        """The folder with an earlier release's package, which then runs in place of this one."""
         kubeconfig = {"apiVersion": "v1", "kind": "Config", "clusters": [], "contexts": []}
         for number, name in enumerate(NAMES):
             (folder / name).mkdir()
@@ -189,7 +193,11 @@ class Fleet:
     def spawn(self, *arguments, **options):
         program = Path(sys.executable).with_name("gitops-rollout")
         env = os.environ | {"XDG_CACHE_HOME": str(self.folder / "cache"), "COLUMNS": "120"}
-        return subprocess.Popen([program, *arguments], cwd=self.forge.checkout, env=env, **options)
+        command = [program]
+        if self.release:
+            command = [sys.executable, "-m", "gitops_rollout"]
+            env["PYTHONPATH"] = str(self.release)
+        return subprocess.Popen([*command, *arguments], cwd=self.forge.checkout, env=env, **options)
 
     def command(self, *arguments, check=True):
         with (self.folder / "command.log").open("w+") as log:
@@ -202,10 +210,17 @@ class Fleet:
         return " ".join(output.split())
 
     def start_service(self):
-        log = self.parts.enter_context((self.folder / "gitops-rollout.log").open("wb"))
+        log = self.parts.enter_context((self.folder / "gitops-rollout.log").open("ab"))
         self.service = self.spawn("run", stdout=log, stderr=log)
         self.parts.callback(self.service.wait)
         self.parts.callback(self.service.kill)
+
+    def upgrade(self):
+        service, self.service = self.service, None
+        service.terminate()
+        self.wait_for("the earlier release has stopped", lambda: service.poll() is not None)
+        self.release = None
+        self.start_service()
 
     def wait_for(self, goal, reached, seconds=600):
         deadline = time.monotonic() + seconds
@@ -266,11 +281,11 @@ class Fleet:
 
 
 @contextmanager
-def run_fleet(folder):
+def run_fleet(folder, release=None):
     """Yield three clusters on version 1, which a running service has adopted without a restart."""
     print(f"\nLogs: {folder}")
     with ExitStack() as parts:
-        fleet = Fleet(folder, parts)
+        fleet = Fleet(folder, parts, release)
         assert FIRST in fleet.initialize()
         pods = [{*cluster.node.pods} for cluster in fleet.clusters.values()]
         for name in NAMES:
@@ -371,3 +386,32 @@ def test_a_fix_during_a_rollback_gives_the_bad_image_no_traffic_back(tmp_path_fa
         for cluster in fleet.clusters.values():
             fleet.wait_for(f"the fix is complete in {cluster.name}", partial(cluster.runs_only, 3))
         assert {*staging.answers[answered:]} == {*second.answers} == {1, 3}
+
+
+@pytest.mark.timeout(2400)
+def test_an_upgrade_keeps_one_regions_abort_and_finishes_the_approved_rollout_of_another(tmp_path_factory):
+    release = unpack_release(LAST_RELEASE, tmp_path_factory.mktemp("release"))
+    with run_fleet(tmp_path_factory.mktemp("clusters"), release) as fleet:
+        staging, first, second = fleet.clusters.values()
+        earlier = fleet.command("--version")
+        fleet.push(2)
+        fleet.wait_for(f"version 2 serves in {FIRST}", lambda: 2 in first.serving)
+        fleet.command("abort", "chat", "-p", FIRST, "--reason", "corrupts tool calls")
+        fleet.wait_for(f"version 2 has left {FIRST}", lambda: first.runs_only(1))
+        step = re.search(r"--to (\S+) --override", fleet.command("status", "chat", "-p", SECOND))[1]
+        fleet.command("promote", "chat", "-p", SECOND, "--to", step, "--override", "--reason", "other GPUs")
+        fleet.wait_for(f"version 2 serves in {SECOND}", lambda: 2 in second.serving)
+
+        untouched = [{*staging.node.pods}, {*first.node.pods}]
+        canary = {uid for uid, pod in second.node.pods.items() if version_of(pod) == 2}
+        assert len(canary) < 4
+        answered = len(first.answers)
+        fleet.upgrade()
+        assert fleet.command("--version") != earlier
+        fleet.wait_for(f"version 2 is complete in {SECOND}", lambda: second.runs_only(2))
+        fleet.command("wait", "chat", "-p", SECOND, "--timeout", "5m")
+
+        assert canary <= second.node.pods.keys()
+        assert [{*staging.node.pods}, {*first.node.pods}] == untouched
+        assert ({*first.answers[answered:]}, fleet.forge.pull_requests()) == ({1}, [])
+        assert "corrupts tool calls" in fleet.command("status", "chat", "-p", FIRST)
