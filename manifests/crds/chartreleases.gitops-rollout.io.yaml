@@ -61,7 +61,7 @@ spec:
                 description: The object of Flux or Argo CD that states a release.
                 properties:
                   file:
-                    description: Its file, or its ApplicationSet's, if the pipeline does not read that.
+                    description: 'Its file, or its ApplicationSet''s, if the pipeline does not read that. If a chart renders the Application: the file of that chart''s Application, or else its Chart.yaml.'
                     type: string
                   ignoreFields:
                     description: Fields that are not reproduced and do not matter, as messages name them.
@@ -81,6 +81,12 @@ spec:
                   sourceFile:
                     description: The file of a HelmRelease's chart source, if several have that name.
                     type: string
+                  valuesFiles:
+                    description: The values files of the chart whose Chart.yaml is named in `file`.
+                    items:
+                      minLength: 1
+                      type: string
+                    type: array
                 required:
                 - kind
                 type: object

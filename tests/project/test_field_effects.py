@@ -54,7 +54,7 @@ REFUSED_WHERE_UNUSED = {
     "SourceModel": "paths",
     "ChartRepositoryModel": "usernameFile usernameEnv passwordFile passwordEnv caFile plainHttp",
     "ReleaseSpec": "version",
-    "ReleaseOrigin": "sourceFile skipVerify",
+    "ReleaseOrigin": "sourceFile skipVerify valuesFiles",
     "ClusterModel": "inCluster context kubeconfig",
     "MetricsModel": "tokenFile tokenEnv usernameFile usernameEnv passwordFile passwordEnv",
     "ForgeModel": "tokenFile tokenEnv githubApp independentApproval",

@@ -86,7 +86,11 @@ class ReleaseOrigin(DocumentModel):
     kind: Literal["HelmRelease", "Application"] = Field(description="HelmRelease or Application.")
     name: str = Field(default="", description="Its name; that of the ChartRelease by default.")
     file: str = Field(
-        default="", description="Its file, or its ApplicationSet's, if the pipeline does not read that."
+        default="",
+        description=(
+            "Its file, or its ApplicationSet's, if the pipeline does not read that. If a chart renders the "
+            "Application: the file of that chart's Application, or else its Chart.yaml."
+        ),
     )
     source_file: str = Field(
         default="", description="The file of a HelmRelease's chart source, if several have that name."
@@ -96,6 +100,9 @@ class ReleaseOrigin(DocumentModel):
     )
     ignore_fields: list[str] = Field(
         default=[], description="Fields that are not reproduced and do not matter, as messages name them."
+    )
+    values_files: list[_Path] = Field(
+        default=[], description="The values files of the chart whose Chart.yaml is named in `file`."
     )
 
 

@@ -172,6 +172,10 @@ def read_spec(item: SourceItem) -> ReleaseSpec:
             )
         if spec.origin.kind == "Application" and (spec.origin.source_file or spec.origin.skip_verify):
             raise NotRendered(_INVALID, "sourceFile and skipVerify are only for a HelmRelease", "spec.from")
+        is_chart = spec.origin.kind == "Application" and posixpath.basename(spec.origin.file) == "Chart.yaml"
+        if spec.origin.values_files and not is_chart:
+            message = "this is only for an Application whose `file` is the Chart.yaml that renders it"
+            raise NotRendered(_INVALID, message, "spec.from.valuesFiles")
     elif not spec.chart:
         message = "this is required, unless `from` names a HelmRelease or an Application"
         raise NotRendered(_INVALID, message, "spec.chart")

@@ -32,6 +32,7 @@ from gitops_rollout.source.helm.origins.differences import check_differences
 from gitops_rollout.source.helm.origins.flux import read_helm_release
 from gitops_rollout.source.helm.origins.inputs import append_digest, merge_values, read_values_files
 from gitops_rollout.source.helm.origins.lookup import GROUPS, Lookup
+from gitops_rollout.source.helm.origins.parent_charts import ParentCharts
 from gitops_rollout.source.helm.origins.post_rendering import post_render
 from gitops_rollout.source.helm.release import (
     NamedChart,
@@ -101,13 +102,15 @@ class Releases:
         self._used_paths: set[str] = set()
         self._slow_charts: dict[str, str] = {}
         """The charts that have timed out in this read, each with the title of that release."""
+        self._failed_parents: dict[str, NotRendered] = {}
 
     def add_declared(
         self, parsed_files: Iterable[ParsedFile], load_content: LoadContent | None = None
     ) -> list[LocatedRelease]:
         """Add the ChartReleases among the documents, and return those that can be rendered.
 
-        Nothing is fetched yet. Without `load_content`, the documents' contents must still be cached.
+        Only app-of-apps charts are rendered here. Without `load_content`, the documents' contents must
+        still be cached.
         """
         known = len(self.located)
         items = [item for parsed_file in parsed_files for item in parsed_file.items]
@@ -135,7 +138,8 @@ class Releases:
             return
         lookup.read_paths.clear()
         lookup.differences.clear()
-        manifest = lookup.find_origin(item, spec.origin)
+        parents = ParentCharts(item, spec, lookup, self._render_parent)
+        manifest = lookup.find_origin(item, spec.origin, parents.find)
         title = f"{spec.origin.kind} {spec.origin.name or item.name} in {lookup.read_paths[0]}"
         try:
             if spec.origin.kind == "HelmRelease":
@@ -151,6 +155,23 @@ class Releases:
         except NotRendered as error:
             raise NotRendered(error.problem.code, f"{title}: {error}", error.problem.path) from None
         self._add(release, item.file, item.document, manifest, lookup.read_paths)
+
+    def _render_parent(self, release: Release) -> tuple[list[Json], Sequence[str]]:
+        """Return the objects of an app-of-apps chart, and its inputs. Raises NotRendered."""
+        located = self._describe(replace(release, annotations=()), "", 0)
+        key = f"parent-{self._resolve_key(located)}"
+        if key in self._failed_parents:
+            raise self._failed_parents[key]
+        if (raw := self._parser.cache.get(key)) is None:
+            try:
+                values = self._render_unchecked(located, ())
+            except NotRendered as error:
+                self._failed_parents[key] = error
+                raise
+            syncers = [value for value in values if at(value, "kind") in ("Application", "ApplicationSet")]
+            raw = json.dumps(syncers).encode()
+            self._parser.cache.put(key, raw)
+        return json.loads(raw), located.inputs[1:]
 
     def add_named(self, options: NamedChart, paths: Iterable[str]) -> None:
         """Add a release for each of the folders that is a chart."""
@@ -243,6 +264,13 @@ class Releases:
         origin: Object | None = None,
         read: Sequence[str] = (),
     ) -> None:
+        located = replace(self._describe(release, file, document, read), origin=origin)
+        self._used_paths.update(located.inputs[1:])
+        self.located.append(located)
+
+    def _describe(
+        self, release: Release, file: str, document: int, read: Sequence[str] = ()
+    ) -> LocatedRelease:
         paths = (*release.values_files, *(path for _, path in release.file_values))
         values = [self._files.find_file(path) for path in paths]
         chart = {} if release.remote else self._files.list_inputs(release.chart)
@@ -255,10 +283,7 @@ class Releases:
         ]
         key = f"release-{self._parser.cache_key}-{hashlib.sha256(json.dumps(identity).encode()).hexdigest()}"
         inputs = dict.fromkeys((*chart, *paths, *read, *(entry.path for entry in values)))
-        self._used_paths.update(inputs)
-        self.located.append(
-            LocatedRelease(release, file, document, (file, *inputs), key, tuple(remote), origin)
-        )
+        return LocatedRelease(release, file, document, (file, *inputs), key, tuple(remote))
 
     def _resolve_key(self, located: LocatedRelease) -> str:
         """Return the complete cache key. It fetches the charts that are not cached. Raises NotRendered."""

@@ -3,7 +3,7 @@
 import json
 import posixpath
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Protocol, runtime_checkable
@@ -55,8 +55,8 @@ class Lookup:
     read_paths: list[str] = field(default_factory=list)
     """The files that were used so far."""
     differences: list[Difference] = field(default_factory=list)
-    _generated: dict[tuple[str, int], list[Object]] = field(default_factory=dict)
-    """The Applications of each ApplicationSet, by file and document."""
+    _generated: dict[str, list[Object]] = field(default_factory=dict)
+    """The Applications of each ApplicationSet, by its content."""
     _last_changes: dict[str, tuple[str, ...]] = field(default_factory=dict)
     _budget: Budget = field(default_factory=Budget)
 
@@ -71,11 +71,18 @@ class Lookup:
             ]
         return [item for item in named if item.namespace == release.namespace] or named
 
-    def find_origin(self, release: SourceItem, origin: ReleaseOrigin) -> Object:
+    def find_origin(
+        self,
+        release: SourceItem,
+        origin: ReleaseOrigin,
+        find_application: Callable[[ReleaseOrigin], list[Object]] | None = None,
+    ) -> Object:
         """Return the object that a ChartRelease names. A HelmRelease always has its namespace."""
         name = origin.name or release.name
         found = [self._load(item) for item in self.find_named_items(release)]
-        if not found and origin.file:
+        if not found and origin.file and find_application and origin.kind == "Application":
+            found = find_application(origin)
+        elif not found and origin.file:
             found = self._search_file(self.locate(release, origin.file), origin.kind, name)
         if not found:
             place = origin.file or "the pipeline's folders. Name its file in `file`"
@@ -179,31 +186,39 @@ class Lookup:
         return with_at(load_single_or_none(raw), ("metadata", "namespace"), item.namespace)
 
     def _search_file(self, path: str, kind: str, name: str) -> list[Object]:
+        return self.search(self.read_documents(path), path, kind, name)
+
+    def search(self, documents: Sequence[Object], path: str, kind: str, name: str | None) -> list[Object]:
+        """Return the written or generated objects of a kind that have this name; None matches any name."""
+
+        def is_wanted(value: Object) -> bool:
+            return value.get("kind") == kind and name in (None, _identify(value)[1])
+
         found = []
         failure = None
-        for index, value in enumerate(self.read_documents(path)):
+        for value in documents:
             if (kind, value.get("kind")) != ("Application", "ApplicationSet"):
-                found += [value] if _identify(value) == (kind, name) else []
+                found += [value] if is_wanted(value) else []
                 continue
             try:
-                members = [each for each in self._generate(path, index, value) if _identify(each)[1] == name]
+                members = list(filter(is_wanted, self._generate(value)))
             except NotGenerated as error:
                 failure = unsupported(f"the ApplicationSet in {path}", str(error))
                 continue
-            if members:
+            if members and name:
                 self._check_application_set(value)
             found += members
         if failure and not found:
             raise failure
         return found
 
-    def _generate(self, path: str, index: int, value: Object) -> list[Object]:
-        if (path, index) not in self._generated:
+    def _generate(self, value: Object) -> list[Object]:
+        if (key := repr(value)) not in self._generated:
             source = self.parser.chart_access.source
-            self._generated[path, index] = generate_applications(
+            self._generated[key] = generate_applications(
                 value, self.files.repository, self.files.commit, source.url if source else "", self._budget
             )
-        return self._generated[path, index]
+        return self._generated[key]
 
     def _check_application_set(self, value: Object) -> None:
         self.differences.extend(find_unknown_fields("ApplicationSet", value.get("spec"), "ApplicationSet."))
