@@ -42,10 +42,11 @@ from gitops_rollout.onboarding.proposal.settings import (
     describe_unmanaged,
 )
 from gitops_rollout.onboarding.releases import ReleaseProposer
-from gitops_rollout.onboarding.remote_charts import find_remote_servers
+from gitops_rollout.onboarding.remote_charts import FETCH_COMMAND, find_remote_servers
 from gitops_rollout.onboarding.shared_prometheus import add_labels, find_labels
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.charts import list_missing_repositories
 from gitops_rollout.onboarding.synced.dependants import remove_reference
 from gitops_rollout.onboarding.synced.deployed import Deployed, list_further_sources
 from gitops_rollout.onboarding.synced.targets import SyncGraph
@@ -121,6 +122,8 @@ class _Planner:
     resolved: dict[str, list[SyncHold]] = field(default_factory=dict)
     edits: dict[str, str] = field(default_factory=dict)
     graph: SyncGraph | None = None
+    unfetched: list[ChartRepository] = field(default_factory=list)
+    """The chart repositories that the user's own releases need, and that may not be contacted."""
 
     def run(self) -> Proposal:
         fallback = layout.Environment(layout.DEFAULT_PIPELINE, self.request.paths or DEFAULT_PATHS)
@@ -197,7 +200,11 @@ class _Planner:
         reason = (
             f"no workload can be read there: {self.problems[0]}" if self.problems else "it has no workload"
         )
-        self.left_out += [LeftOut(evidence.path, reason) for evidence in self.evidence]
+        commands: tuple[str, ...] = ()
+        if self.unfetched:
+            reason = f"its chart needs {self.unfetched[0].url}, which only --fetch-charts contacts"
+            commands = (FETCH_COMMAND,)
+        self.left_out += [LeftOut(evidence.path, reason, commands=commands) for evidence in self.evidence]
         self.evidence.clear()
 
     def _explain_spare_gpus(self) -> None:
@@ -316,6 +323,7 @@ class _Planner:
         if not self.request.paths and files.has_files(DEFAULT_PATHS[0]):
             usual = replace(survey, scope=DEFAULT_PATHS)
             survey = usual if any(unit.may_hold_workloads for unit in usual.units) else survey
+        survey = self._allow_declared_charts(survey)
         deployed = Deployed(survey, sync_folders, self.request, self.notes, cluster)
         releases = ReleaseProposer(
             survey, self.request, self.notes, self.left_out, may_guess=deployed.may_guess_release
@@ -332,7 +340,7 @@ class _Planner:
         self.files = survey.files.with_files(
             deployed.finish([path for found in plan.environments for path in found.paths])
         )
-        self.repositories = deployed.takeover.releases.repositories
+        self.repositories += deployed.takeover.releases.repositories
         self.graph = deployed.graph
         self._explain_taken(units, plan, releases.evidence)
         self._explain_left_out(survey, units, plan, deployed)
@@ -351,6 +359,22 @@ class _Planner:
             if deployed.graph.written and not self.left_out and not self.request.paths:
                 self.left_out.append(LeftOut(".", absent))
         return plan.environments
+
+    def _allow_declared_charts(self, survey: Survey) -> Survey:
+        """With --fetch-charts, allow the repositories of the user's own ChartReleases."""
+        declared = (
+            located for located in survey.locate_releases().located if not layout.sample_rank(located.file)
+        )
+        charts = [chart for located in declared for chart in located.remote_charts]
+        if not charts:
+            return survey
+        allowed = survey.pipeline.chart_repositories
+        missing = list_missing_repositories(Builder(survey.files, survey.pipeline), allowed, charts)
+        if not (missing and self.request.fetches_charts):
+            self.unfetched = missing
+            return survey
+        self.repositories += missing
+        return replace(survey, pipeline=replace(survey.pipeline, chart_repositories=(*allowed, *missing)))
 
     def _read_named_cluster(self) -> ClusterFacts:
         """Read the cluster that the user named without a pipeline, or that of the only existing pipeline."""

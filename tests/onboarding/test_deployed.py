@@ -7,7 +7,8 @@ import yaml
 
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.onboarding.manifests import VLLM, argo, deployment, document, flux, holds, service
+from tests.onboarding.deployed import CHART, image_of, publish, reasons, server
+from tests.onboarding.manifests import argo, document, flux, holds
 from tests.programs import program
 from tests.servers.chart_repositories import HelmRepository, Registry, serve
 from tests.source.helm.origins import remote_release
@@ -15,43 +16,13 @@ from tests.source.helm.origins import remote_release
 pytestmark = pytest.mark.usefixtures("tools")
 
 
-def server(name="chat", **container):
-    return "---\n" + yaml.safe_dump_all([deployment(name, VLLM | container), service(name)]).replace(
-        "  namespace: serving\n", ""
-    )
-
-
 WEB = server("web", image="nginx")
 SETTINGS = "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {TAG: v7}}"
-CHART = {
-    "charts/llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
-    "charts/llm/values.yaml": "image: vllm/vllm-openai:v1\n",
-    "charts/llm/templates/all.yaml": server("{{ .Release.Name }}", image="{{ .Values.image }}"),
-}
-
-
-def publish(user, *options):
-    """Run a pass, and return the output's Deployments by namespace and name."""
-    user.git("push", "--quiet", "origin", "HEAD")
-    user("once", *options)
-    files = gitrepo.git(user.origin, "grep", "-l", "^kind: Deployment", "rollouts").split()
-    values = [yaml.safe_load(gitrepo.git(user.origin, "show", file)) for file in files]
-    return {
-        "{namespace}/{name}".format(**value["metadata"]): value for value in values if "metadata" in value
-    }
-
-
-def image_of(value):
-    return value["spec"]["template"]["spec"]["containers"][0]["image"]
 
 
 def build(folder):
     output = subprocess.run([program("kustomize"), "build", folder], check=True, capture_output=True).stdout
     return {(value["kind"], value["metadata"]["name"]): value for value in yaml.safe_load_all(output)}
-
-
-def reasons(proposal):
-    return {server["name"]: server["reason"] for server in proposal["leftOut"]}
 
 
 def flux_layout(app):

@@ -20,7 +20,7 @@ from gitops_rollout.onboarding.proposal.layout import sample_rank
 from gitops_rollout.onboarding.remote_charts import ChartUse, list_charts
 from gitops_rollout.onboarding.survey import SourceFiles, Survey, seems_workload
 from gitops_rollout.onboarding.synced.builds import Builder, Built
-from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
+from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, has_same_sources
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.helm.archives import Chart, iter_files
 from gitops_rollout.source.helm.capabilities import list_mentioned_apis
@@ -138,13 +138,14 @@ class ReleaseWriter:
         source: Built | None,
         *,
         _neighbours: Sequence[str] = (),
+        _reference: "Object | None" = None,
     ) -> str:
         """Return the content of a ChartRelease at `path`, which `pipeline` reads. Raises NotReleased."""
         key = key_of(origin.value)
         reference: Object = {"kind": key.kind, "name": key.name}
         namespace = key.namespace
         if key.kind == "Application":
-            reference["file"] = f"/{origin.file}"
+            reference |= {"file": f"/{origin.file}"} if _reference is None else _reference
             namespace = target_namespace(origin.value)
         if source is not None and source.file:
             reference["sourceFile"] = f"/{source.file}"
@@ -164,6 +165,12 @@ class ReleaseWriter:
         releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
         has_crds = False
         for located in (located for located in releases.located if located.file == path):
+            if key.kind == "Application" and not has_same_sources(mapping(located.origin), origin.value):
+                raise NotReleased(
+                    f"{reference.get('file')} alone yields it with another source. Commit the Application "
+                    "that deploys its parent chart, with the name and the values that it has now. That "
+                    "restarts no pod"
+                )
             try:
                 chart = releases.read_chart(located.release)
                 has_crds = any("/crds/" in f"/{name}" for name, _ in iter_files(chart))

@@ -12,6 +12,7 @@ from gitops_rollout.onboarding.proposal.result import LeftOut, Request
 from gitops_rollout.onboarding.proposal.settings import Notes
 from gitops_rollout.onboarding.survey import Survey
 from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.chart_renderer import ChartRenderer
 from gitops_rollout.onboarding.synced.charts import chart_serves_model, find_local_releases
 from gitops_rollout.onboarding.synced.takeover import Takeover, leave_out, list_overlays
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, assume_target
@@ -36,9 +37,14 @@ class Deployed:
         self._pipelines = request.pipelines
         self._notes = notes
         self.graph = graph = SyncGraph(Builder(survey.files, survey.pipeline), folders)
+        renderer = ChartRenderer(graph, survey)
+        renderer.follow_charts()
+        for file in graph.gaps.keys() & renderer.failures.keys():
+            graph.gaps[file] = f"their chart is not rendered: {renderer.failures[file]}"
         for file in _list_generating(folders):  # their Applications are followed as the cluster has them
             graph.gaps.pop(file, None)
         self.takeover = takeover = Takeover(graph, survey, request, cluster)
+        takeover.judged |= renderer.followed_charts
         takeover.add(graph.targets)
         # The sync objects of other clusters are unknown if this one's are not in Git.
         self._guesses = (

@@ -1,28 +1,24 @@
 """Build and render all that one version of a repository deploys, for `diff`. Nothing is validated."""
 
-import json
 import posixpath
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from contextlib import suppress
-from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import count
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
-from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.diff.locations import Location
 from gitops_rollout.diff.read_side import SideReader
-from gitops_rollout.diff.servers import Site
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load import Document, iter_strings, load
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.errors import BadSettings
-from gitops_rollout.onboarding.proposal.layout import contains, dns_label, environment_of
-from gitops_rollout.onboarding.releases import ValuesFinder
+from gitops_rollout.onboarding.proposal.layout import environment_of
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced import charts
 from gitops_rollout.onboarding.synced.builds import Builder, Built
+from gitops_rollout.onboarding.synced.chart_renderer import ChartRenderer, Release, title_site
 from gitops_rollout.onboarding.synced.targets import (
     SyncGraph,
     Target,
@@ -32,87 +28,38 @@ from gitops_rollout.onboarding.synced.targets import (
 )
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.semantics.paths import find_fields
-from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.file_discovery import parent_folder
-from gitops_rollout.source.helm.chart_files import read_chart_name
-from gitops_rollout.source.helm.release import NotRendered, resolve_path
-from gitops_rollout.source.helm.releases import Releases
-from gitops_rollout.source.helm.remote_charts import ChartAccess
-from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem
+from gitops_rollout.source.helm.release import resolve_path
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.post_build import substitute_document
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.model_servers import mentions_engine, shows_server
-from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.sync_folders import SyncFolders, target_cluster
 from gitops_rollout.source.sync_overlays import list_sources, title_of
 
-_MAX_DEPTH = 8
-"""Of nested sync objects. A chart may render ever new Applications of itself."""
+__all__ = ["Inventory", "Release", "name_targets", "title_site"]
+
 _FIXED_REVISION = re.compile(r"refs/tags/.+|[0-9a-f]{7,40}|v?\d+\.\d+\.\d+")
 _SERVER_WORD = re.compile(rb"gpu|inference|serving|llm|model|dynamo")
 """A chart without these words or an engine's name is not examined, which would take long."""
 _PATH_FIELD = re.compile(r"path|valueFiles")
 
 
-@dataclass(frozen=True, slots=True)
-class Release:
-    """A HelmRelease or an Application's chart, before it is rendered."""
-
-    site: Site
-    documents: Sequence[Built]
-    """The release, and the objects beside it that it refers to."""
-    inputs: frozenset[str]
-    """The charts and values files that it reads."""
-    fingerprint: str
-    """Equal fingerprints give equal objects in the same place."""
-
-
-class Inventory:
+class Inventory(ChartRenderer):
     """The targets of one side of a comparison, with or without a sync object."""
 
     def __init__(
         self, reader: SideReader, location: Location, url: str, other: "Inventory | None" = None
     ) -> None:
         """The builds of the `other` side are reused."""
-        self.files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)
-        self._reader = reader.source_reader(location)
-        self._pipeline = reader.pipeline
-        self.builder = Builder(self.files, reader.pipeline, self._reader.parser)
-        self.builder.outputs = other.builder.outputs if other else {}
+        files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)
+        source_reader = reader.source_reader(location)
+        builder = Builder(files, reader.pipeline, source_reader.parser)
+        builder.outputs = other.builder.outputs if other else {}
         self._folders = SyncFolders(location.tree, location.commit, url)
-        self.graph = SyncGraph(self.builder, self._folders)
-        self._survey = Survey(self.files, self._pipeline, [path for path in self._reader.paths if path])
-        self._finder = ValuesFinder(self._survey)
-        self.followed_charts: set[str] = set()
-        """The charts whose rendered sync objects are among the graph's targets."""
-        self._follow_charts()
-
-    def _follow_charts(self) -> None:
-        """Render each local app-of-apps chart. One that no sync object deploys is installed by hand."""
-        templates: dict[str, list[str]] = {}
-        for path in self.graph.templates:
-            if owners := [chart for chart in self.builder.charts if contains(chart, path)]:
-                templates.setdefault(min(owners, key=len), []).append(path)
-        followed: set[Target] = set()
-        while True:
-            due = [
-                target
-                for target in self.graph.targets
-                if target.is_chart and "path" in target.source and target.folder in templates
-                if target not in followed and len(target.lineage) < _MAX_DEPTH
-            ]
-            if not due and (unreached := templates.keys() - {target.folder for target in followed}):
-                due = [*self._assume_chart(min(unreached))]
-            if not due:
-                return
-            for target in due:
-                followed.add(target)
-                (release,) = self.list_releases(self.place((), target, ()), target, ())
-                with suppress(NotRendered):  # its templates stay among the graph's gaps
-                    rendered = self.render(release, may_fetch=False).objects.values()
-                    self.graph.follow_rendered(target, templates[target.folder], rendered)
-                    self.followed_charts.add(target.folder)
+        survey = Survey(files, reader.pipeline, [path for path in source_reader.paths if path])
+        super().__init__(SyncGraph(builder, self._folders), survey, source_reader)
+        self.follow_charts()
 
     def assume_targets(
         self, synced: Set[str], reached: Set[str], changed: Set[str] | None = None
@@ -149,11 +96,6 @@ class Inventory:
             any(map(shows_server, hinted)) or charts.chart_serves_model(self.builder, chart)
         )
 
-    def _assume_chart(self, chart: str) -> Iterator[Target]:
-        for file in self._finder.find(chart).values() or [""]:
-            helm: Object = {"valueFiles": [f"/{file}"] if file else []}
-            yield self._assume_application(file or chart or ".", {"path": chart, "helm": helm})
-
     def _list_inner_environments(self, roots: Sequence[str]) -> Iterator[str]:
         """Yield each overlay that only other environments use as their base, as `dev` may use `prod`."""
         built = {root: self.builder.list_inputs([root]) for root in roots}
@@ -184,12 +126,6 @@ class Inventory:
         ):
             if (repository := text(at(entry, "repository"))).startswith("file://"):
                 yield resolve_path(chart, repository.removeprefix("file://"))
-
-    def _assume_application(self, place: str, source: Object) -> Target:
-        folder = text(source["path"])
-        name = dns_label(read_chart_name(self.files.base, self.files.commit, folder) or folder)
-        syncer: Object = {"kind": "Application", "metadata": {"name": name}, "spec": {"source": source}}
-        return Target(self.builder, syncer, place, source, folder)
 
     def list_revisions(self, syncer: Object) -> set[str]:
         """Return the repositories and revisions from which a sync object takes its files."""
@@ -275,126 +211,6 @@ class Inventory:
             for file, value in objects
         ]
 
-    def place(self, identity: tuple[str, ...], target: Target, objects: Iterable[Built]) -> Site:
-        namespace = target.namespace or self._pipeline.default_namespace
-        return Site(
-            identity,
-            title_site(target),
-            _index((value for _, value in objects), namespace),
-            environment_of(target.folder) or environment_of(posixpath.splitext(target.lineage[-1].file)[0]),
-            target_cluster(target.syncer),
-            is_assumed=target.is_assumed and bool(self.graph.written or self.graph.gaps),
-        )
-
-    def list_releases(self, site: Site, target: Target, objects: Sequence[Built]) -> Iterator[Release]:
-        namespace = target.namespace or self._pipeline.default_namespace
-        if target.is_chart:
-            references = [
-                {name: source.get(name) for name in ("ref", "repoURL", "targetRevision")}
-                for source in list_sources(target.syncer)
-                if source.get("ref")
-            ]
-            spec: Object = {"sources": [target.source, *references], "destination": {"namespace": namespace}}
-            metadata: Object = {"name": key_of(target.syncer).name, "namespace": namespace}
-            value: Object = {
-                "apiVersion": "argoproj.io/v1alpha1",
-                "kind": "Application",
-                "metadata": metadata,
-            }
-            yield self._describe_release(site, [Built(target.file, value | {"spec": spec})], target.folder)
-        placed = [Built(file, _with_namespace(value, namespace)) for file, value in objects]
-        for origin in (built for built in placed if built.value.get("kind") == "HelmRelease"):
-            key = key_of(origin.value)
-            documents = [origin, *self._find_values(target, origin.value, placed)]
-            if source := charts.find_chart_source(self.graph, target, origin.value):
-                wanted = at(origin.value, "spec", "chartRef") or at(
-                    origin.value, "spec", "chart", "spec", "sourceRef"
-                )
-                own = text(at(wanted, "namespace")) or key.namespace
-                documents.append(Built(source.file, with_at(source.value, ("metadata", "namespace"), own)))
-            title = f"HelmRelease/{key.name} of {site.title}"
-            inner = replace(site, identity=(*site.identity, key.namespace, key.name), title=title)
-            yield self._describe_release(inner, documents, charts.find_local_chart(origin.value))
-
-    def _find_values(self, target: Target, release: Object, beside: Sequence[Built]) -> Iterator[Built]:
-        """Yield the objects of a HelmRelease's `valuesFrom`, which another sync object may apply."""
-        namespace = key_of(release).namespace
-        references = sequence(at(release, "spec", "valuesFrom"))
-        for kind, name in dict.fromkeys(
-            (text(at(each, "kind")), text(at(each, "name"))) for each in references
-        ):
-            wanted = ObjectKey(namespace, "", kind, name)
-            found = next((built for built in beside if key_of(built.value) == wanted), None)
-            found = found or self.graph.find_manifest(
-                target, {"kind": kind, "name": name, "namespace": namespace}
-            )
-            if found and key_of(found.value, namespace) == wanted:
-                yield Built(found.file, _with_namespace(found.value, namespace))
-
-    def _describe_release(self, site: Site, documents: Sequence[Built], chart: str) -> Release:
-        # A release that cannot be located still depends on the files that it names.
-        paths = {chart} - {""}
-        for string in iter_strings(documents[0].value):
-            if string.endswith((".yaml", ".yml", ".json")):
-                written = re.sub(r"^\$[^/]*", "", string)
-                paths.update(filter(None, (resolve_path(folder, written) for folder in (chart, ""))))
-        located = self._locate(documents, ChartAccess()).located
-        paths |= {path for release in located for path in release.inputs} - {file for file, _ in documents}
-        stated = [
-            [key_of(value).name, value.get("spec"), value.get("data"), value.get("stringData")]
-            for _, value in documents
-        ]
-        contents = [self.files.base.tree(self.files.commit, path) for path in sorted(paths)]
-        place = [key_of(documents[0].value).namespace, site.environment, site.destination]
-        fingerprint = json.dumps([place, stated, contents], sort_keys=True)
-        return Release(site, documents, frozenset(paths), fingerprint)
-
-    def render(self, release: Release, *, may_fetch: bool) -> Site:
-        """Raises NotRendered."""
-        releases = self._locate(release.documents, ChartAccess())
-        for refusal in releases._refusals:
-            raise NotRendered(refusal.code, refusal.message)
-        (located,) = releases.located
-        if located.remote_charts:
-            if not may_fetch:
-                chart = located.remote_charts[0]
-                raise NotRendered("HELM_REMOTE", f"the chart {chart} is fetched only with --fetch-charts")
-            allowed = self._pipeline.chart_repositories
-            missing = charts.list_missing_repositories(self.builder, allowed, located.remote_charts)
-            releases = self._locate(release.documents, ChartAccess(None, (*allowed, *missing)))
-        values = releases._render_unchecked(located, charts.COMMON_API_VERSIONS)
-        return replace(release.site, objects=_index(values, located.release.namespace))
-
-    def _locate(self, documents: Sequence[Built], access: ChartAccess) -> Releases:
-        """Declare the first document as `init` does, with a ChartRelease that names it."""
-        items = []
-        for index, (file, value) in enumerate(documents):
-            key = key_of(value)
-            items.append(
-                SourceItem(
-                    ItemCategory.OTHER, 0, key.group, key.kind, key.namespace, key.name, file, str(index)
-                )
-            )
-        origin: Object = {"kind": items[0].kind, "name": items[0].name}
-        if items[0].kind == "HelmRelease":
-            origin["skipVerify"] = True
-        declaration: Object = {
-            "apiVersion": API_VERSION,
-            "kind": "ChartRelease",
-            "metadata": {"name": items[0].name},
-            "spec": {"from": origin, "crds": "Skip"},
-        }
-        items.append(replace(items[0], category=ItemCategory.RELEASE, kind="ChartRelease", value=declaration))
-        # The comparison judges revisions itself, so any branch is accepted.
-        source = replace(self._pipeline.source, url="")
-        limits = replace(self._reader.parser.limits, last_key_wins=True)
-        parser = replace(self._reader.parser, chart_access=replace(access, source=source), limits=limits)
-        releases = Releases(parser, self._reader.helm, self.files.commit)
-        releases.add_declared(
-            [ParsedFile(tuple(items))], lambda item: emit(documents[int(item.content_digest)].value).encode()
-        )
-        return releases
-
 
 def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
     """Key targets so that each one has the same key on the other side."""
@@ -411,12 +227,6 @@ def name_targets(targets: Iterable[Target]) -> dict[tuple[str, ...], Target]:
     return named
 
 
-def title_site(target: Target) -> str:
-    if target.is_assumed:
-        return (target.folder if target.is_flux else target.file) or "."
-    return f"{target.title} in {target.file}"
-
-
 def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
     """Yield the last parts of the paths in a specification, with `*` for each variable."""
     for name, member in mapping(value).items():
@@ -427,14 +237,3 @@ def _list_named_paths(value: Json, field: str = "") -> Iterator[str]:
     if isinstance(value, str) and _PATH_FIELD.fullmatch(field):
         pattern = re.sub(r"\{\{.*?\}\}|\$\{.*?\}|\*\*/", "*", value)
         yield re.sub(r"^(\$[^/]*|\.\.?(?=/|$)|/)+", "", pattern).rstrip("/") or "*"
-
-
-def _with_namespace(value: Object, namespace: str) -> Object:
-    key = key_of(value, namespace)
-    is_global = (key.group, key.kind) in CLUSTER_SCOPED
-    return value if is_global else with_at(value, ("metadata", "namespace"), key.namespace)
-
-
-def _index(values: Iterable[Json], namespace: str) -> dict[ObjectKey, Object]:
-    placed = (_with_namespace(mapping(value), namespace) for value in values if at(value, "apiVersion"))
-    return {key_of(value): value for value in placed}

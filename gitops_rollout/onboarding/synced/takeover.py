@@ -22,6 +22,7 @@ from gitops_rollout.onboarding.remote_charts import FETCH_COMMAND
 from gitops_rollout.onboarding.survey import Survey
 from gitops_rollout.onboarding.synced import charts
 from gitops_rollout.onboarding.synced.builds import Built, index_objects
+from gitops_rollout.onboarding.synced.origins import Origin, describe_origin
 from gitops_rollout.onboarding.synced.overlays import BUILD_FOLDER, NotReproduced, OverlayWriter, Take
 from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
 from gitops_rollout.passthrough.reference_index import key_of
@@ -86,6 +87,9 @@ class Takeover:
 
     def _find_servers(self, target: Target) -> dict[ObjectKey, Built]:
         """Return the workloads, and the releases that seem to render one."""
+        rendered = self._graph.rendered.get(target)
+        if rendered and not any(map(self.is_server, rendered)):  # its values are those of its children
+            return {}
         contents = [self._builder.contents.get(path, b"") for path in target.inputs]
         objects = [Built(target.file, target.syncer)] if target.is_chart else []
         is_chosen = bool(self._request.paths) and self._is_only_choice(target)
@@ -298,33 +302,21 @@ class Takeover:
                     f"puts each commit into its chart's version, and {path} pins the one that runs now."
                 )
             try:
-                self._check_origin(target)
+                if self._obstacle:
+                    raise charts.NotReleased(self._obstacle)
+                copy = files.free_path(take.paths[0], f"{dns_label(key.name)}-application")
+                origin = describe_origin(self._graph, target, copy) if target.is_chart else Origin()
+                files = files.with_files(origin.files)
                 take.files[path] = self.releases.declare(
-                    files, pipeline, path, built, source, _neighbours=neighbours
+                    files, pipeline, path, built, source, _neighbours=neighbours, _reference=origin.reference
                 )
+                take.files.update(origin.files)
+                take.tasks.extend(origin.tasks)
             except charts.NotReleased as error:
                 commands = (FETCH_COMMAND,) if isinstance(error, charts.NeedsFetching) else ()
                 self.left_out.append(replace(leave_out(servers.pop(key), str(error)), commands=commands))
                 return False
         return True
-
-    def _check_origin(self, target: Target) -> None:
-        if self._obstacle:
-            raise charts.NotReleased(self._obstacle)
-        if not target.is_chart:
-            return
-        if not target.file:
-            raise charts.NotReleased(
-                "no file declares this Application by itself. Commit it under the same name, in place of any "
-                "template that generates it, or write a ChartRelease with its values. Neither restarts a pod"
-            )
-        written = [
-            other for other in self._graph.written if (other.file, other.title) == (target.file, target.title)
-        ]
-        if all((other.source, other.namespace) != (target.source, target.namespace) for other in written):
-            raise charts.NotReleased(
-                "its parent's kustomization changes its source. Move that change into its file"
-            )
 
     @property
     def pipeline(self) -> Pipeline:

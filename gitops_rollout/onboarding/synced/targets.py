@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import takewhile
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.load import iter_strings
@@ -26,7 +27,8 @@ from gitops_rollout.source.sync_overlays import list_sources, title_of
 _KINDS = ("Kustomization", "Application", "ApplicationSet")
 _GENERATED = "a template generates them"
 _SYNC_KIND = re.compile(
-    rb"^ *(- )?apiVersion: .?(kustomize\.toolkit\.fluxcd|argoproj)\.io/\S*\s+kind: .?(App|Kus)(?!Pro)",
+    rb"^ *(- )?apiVersion: .?(kustomize\.toolkit\.fluxcd|argoproj)\.io/\S*\s+kind: .?(App|Kus)(?!Pro)"
+    rb"|^kind: .?Application(Set)?.?\s+apiVersion: .?argoproj\.io/",
     re.MULTILINE,
 )
 
@@ -52,6 +54,11 @@ class Target:
     def lineage(self) -> list["Target"]:
         """Itself and its parents, the outermost last."""
         return [self, *(self.parent.lineage if self.parent else ())]
+
+    @property
+    def chart_parents(self) -> list["Target"]:
+        """The chart that renders its sync object, the chart that renders that one's, and so on."""
+        return list(takewhile(lambda parent: parent.is_chart, self.lineage[1:]))
 
     @property
     def is_assumed(self) -> bool:
@@ -116,7 +123,11 @@ class SyncGraph:
         self.builder = builder
         self._folders = folders
         self._budget = Budget()
-        self._declared = [Built(file, value) for file, value in folders.declared if is_syncer(value)]
+        self._declared = [
+            Built(file, value)
+            for file, value in folders.declared
+            if is_syncer(value) and not _is_chart_template(builder, file)
+        ]
         self.targets: list[Target] = []
         self.gaps: dict[str, str] = {}
         """The reason for each file whose sync objects could not be followed."""
@@ -124,6 +135,8 @@ class SyncGraph:
         """The files that generate sync objects."""
         self.unbuilt: dict[Target, str] = {}
         """The error of each parent whose children are therefore read as they are written."""
+        self.rendered: dict[Target, list[Object]] = {}
+        """The objects of each app-of-apps chart that was followed."""
         self.written = [
             target for declared in self._declared for target in self._list_targets(declared, None)
         ]
@@ -146,11 +159,40 @@ class SyncGraph:
 
     def follow_rendered(self, parent: Target, files: Sequence[str], values: Iterable[Object]) -> None:
         """Follow the sync objects that a chart has rendered from these templates."""
-        for value in filter(is_syncer, values):
+        self.rendered[parent] = list(values)
+        children: list[Target] = []
+        for value in filter(is_syncer, self.rendered[parent]):
             for file in files:
                 if self.gaps.get(file) == _GENERATED:
                     del self.gaps[file]
-            self._follow(self._list_targets(Built(files[0], value), parent))
+            children += self._list_targets(Built(files[0], value), parent)
+        # A chart that deploys itself states the values with which it runs.
+        own = [child for child in children if child.is_chart and child.folder == parent.folder]
+        self._follow(own if own and parent.is_assumed else children)
+
+    def drop_live_duplicates(self) -> None:
+        """Keep Git's version of a rendered Application, unless the cluster disproves its guessed values."""
+        for live in [target for target in self.targets if not target.file]:
+            namesakes = [other for other in self.targets if other.title == live.title and other.chart_parents]
+            wrong = [
+                other
+                for other in namesakes
+                if other.chart_parents[-1].is_assumed and not has_same_sources(other.syncer, live.syncer)
+            ]
+            dropped = wrong if wrong == namesakes else [live]
+            self.targets = [target for target in self.targets if target not in dropped]
+
+    def find_generator(self, application: Object) -> Built | None:
+        """Return the ApplicationSet of a live Application, as Git has it or a chart renders it."""
+        references = sequence(at(application, "metadata", "ownerReferences"))
+        titles = {f"{at(entry, 'kind')}/{at(entry, 'name')}" for entry in references}
+        rendered = (
+            Built(parent.folder, value) for parent, values in self.rendered.items() for value in values
+        )
+        sets = (
+            built for built in (*self._declared, *rendered) if built.value.get("kind") == "ApplicationSet"
+        )
+        return next((built for built in sets if title_of(built.value) in titles), None)
 
     @cached_property
     def reached(self) -> frozenset[str]:
@@ -320,6 +362,36 @@ def is_syncer(value: Object) -> bool:
     paths = iter_strings(at(value, "spec", "generators"))
     is_output = syncs_output(value) or any(syncs_output({"spec": {"path": path}}) for path in paths)
     return is_sync_tool_object(value) and value["kind"] in _KINDS and not is_output
+
+
+def _is_chart_template(builder: Builder, file: str) -> bool:
+    """A template whose actions are all quoted is valid YAML, but is not applied as it is written."""
+    folders = {posixpath.join(chart, "templates"): None for chart in builder.charts}
+    return is_within(file, folders) and b"{{" in builder.contents.get(file, b"")
+
+
+def has_same_sources(application: Object, other: Object) -> bool:
+    """Return whether two Applications deploy the same. Argo CD drops the empty fields of a source."""
+
+    def describe(value: Object) -> Json:
+        return [target_namespace(value), *map(_without_empty, list_sources(value))]
+
+    return describe(application) == describe(other)
+
+
+def has_inline_values(source: Object) -> bool:
+    return any(
+        at(source, "helm", name) for name in ("values", "valuesObject", "parameters", "fileParameters")
+    )
+
+
+def _without_empty(value: Json) -> Json:
+    if isinstance(value, list):
+        return list(map(_without_empty, value))
+    if not isinstance(value, dict):
+        return value
+    fields = {name: part if name == "valuesObject" else _without_empty(part) for name, part in value.items()}
+    return {name: part for name, part in fields.items() if part}
 
 
 def is_remote_chart(source: Object) -> bool:
