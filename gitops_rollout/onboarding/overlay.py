@@ -9,7 +9,7 @@ from gitops_rollout.ports import FOLDER, Entry, Trees
 
 
 class OverlayTree:
-    """The `Trees` of `base`, plus `files`, which maps new paths to their content."""
+    """The `Trees` of `base`, plus `files`, which maps new or changed paths to their content."""
 
     def __init__(self, base: Trees, files: Mapping[str, str]) -> None:
         self._base = base
@@ -37,9 +37,8 @@ class OverlayTree:
 
     def walk(self, commit: str, path: str = "") -> Iterator[Entry]:
         """List every file below `path`."""
-        return iter(
-            sorted((*self._base.walk(commit, path), *self._added_below(path)), key=lambda entry: entry.path)
-        )
+        kept = (entry for entry in self._base.walk(commit, path) if entry.path not in self._entries)
+        return iter(sorted((*kept, *self._added_below(path)), key=lambda entry: entry.path))
 
     def blob(self, oid: str) -> bytes:
         """Return a file's content by its ID."""

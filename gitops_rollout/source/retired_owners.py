@@ -51,6 +51,8 @@ class RetiredOwner:
     """Of the fields and patches whose edits no longer take effect."""
     kustomizations: tuple[str, ...] = ()
     """The files through which its parent builds it, and which the pipeline does not read."""
+    templated: bool = False
+    """Whether `file` is a chart's template, in which a marked block retires it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,7 @@ def read_record(tree: Trees, commit: str) -> RetirementRecord | None:
     owners = (
         RetiredOwner(
             rendered=at(entry, "rendered") is True,
+            templated=at(entry, "templated") is True,
             kustomizations=tuple(map(text, sequence(at(entry, "kustomizations")))),
             **{name: _text(entry, name) for name in names},
         )
@@ -94,8 +97,15 @@ def _text(entry: Json, name: str) -> str:
     return str(at(entry, name) or "")
 
 
+def mark_template(name: str) -> str:
+    """Return the comment on the block of a chart's template that retires an Application."""
+    return f"{{{{/* {name} is retired after a hand-over to gitops-rollout. See /{RECORD_FILE}. */}}}}"
+
+
 def read_declared(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
     """Return an owner as its file declares or generates it; empty if it is no longer there."""
+    if owner.templated:
+        return _read_templated(owner, tree, commit)
     documents = _read_documents(tree, commit, owner.file)
     named = [
         value
@@ -110,6 +120,15 @@ def read_declared(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
     except NotGenerated:
         return mapping(at(named[0], "spec", "template"))
     return next((member for member in members if at(member, "metadata", "name") == owner.name), {})
+
+
+def _read_templated(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
+    """Without helm, a template shows only whether it still has the owner's block."""
+    if (template := tree.read(commit, owner.file)) is None:
+        return {}
+    annotations: Object = {SKIP_RECONCILE: "true"} if mark_template(owner.name).encode() in template else {}
+    metadata: Object = {"name": owner.name, "namespace": owner.namespace, "annotations": annotations}
+    return {"kind": owner.kind, "metadata": metadata}
 
 
 def compute_digest(owner: RetiredOwner, declared: Object, tree: Trees, commit: str) -> str:

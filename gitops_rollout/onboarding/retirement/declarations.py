@@ -1,5 +1,6 @@
 """Find the file that declares a live sync object, and whether other clusters may apply that file too."""
 
+import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
@@ -39,6 +40,9 @@ class Declarations:
 
     def list_targets(self, name: ObjectName) -> list[Target]:
         """Return the folders of the source branch that a live object applies."""
+        return [target for target in self._list_sources(name) if target.entries]
+
+    def _list_sources(self, name: ObjectName) -> list[Target]:
         syncer = self.tools.syncers.get(name)
         source = self.pipeline.source
         if syncer is None or name.kind == APPLICATION_SET or not may_read(syncer, source.url):
@@ -49,7 +53,7 @@ class Declarations:
             is_folder = "path" in fields or "sourceRef" in fields
             if is_folder and may_be_equal(branch, source.branch):
                 targets.append(Target(self.builder, syncer.live, "", fields, folder))
-        return [target for target in targets if target.entries]
+        return targets
 
     def find(self, name: ObjectName) -> Built | None:
         """Return the document as it is written, or None if Git has none. Raises NotRetired."""
@@ -62,6 +66,7 @@ class Declarations:
             applied = [built for target in self.list_targets(parent) for built in target.objects]
         except NotBuilt as error:
             raise NotRetired(f"the folder of {parent} cannot be built: {error.problem.message}") from None
+        applied += self._list_static_templates(parent)
         for file, value in sorted(applied, key=lambda built: key_of(built.value).namespace != name.namespace):
             if (value.get("kind"), key_of(value).name) == (name.kind, name.name):
                 # A build may add a prefix or a suffix to the name.
@@ -72,7 +77,15 @@ class Declarations:
                 ]
                 if written:
                     return max(written, key=lambda built: _rank(built.value, name))
-        raise NotRetired(f"{parent} takes it from a template, or from another branch or repository")
+        raise NotRetired(f"{parent} takes it from a remote chart, a plugin, or another branch or repository")
+
+    def _list_static_templates(self, parent: ObjectName) -> Iterator[Built]:
+        """Yield the objects of a parent's chart that are in templates without any action."""
+        for target in self._list_sources(parent):
+            folder = posixpath.join(target.folder, "templates")
+            for file, content in self.builder.contents.items() if target.is_chart else ():
+                if contains(folder, file) and b"{{" not in content:
+                    yield from self.builder.read_file(file)
 
     def is_shared(self, path: str) -> bool:
         """Return whether more than one chain of sync objects and overlays leads to a file or folder."""
@@ -101,6 +114,13 @@ class Declarations:
 
     def _count_chains(self, path: str, below: tuple[Target, ...]) -> int:
         appliers = [target for target in self._appliers if path == target.folder or path in target.inputs]
+        appliers += [
+            target
+            for target in self._appliers
+            if target.is_chart
+            and "path" in target.source
+            and contains(posixpath.join(target.folder, "templates"), path)
+        ]
         return sum(
             max(1, self._count_chains(target.file, (*below, target)) if target.file else 0)
             for target in appliers

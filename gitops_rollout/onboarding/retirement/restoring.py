@@ -6,19 +6,20 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 
-from gitops_rollout.api.json_values import Json, Object, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.parsing import GROUP
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, HELM_RELEASE
+from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, APPLICATION_SET, HELM_RELEASE
 from gitops_rollout.documents.load import Document, Limits
 from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.retirement import stopping
+from gitops_rollout.onboarding.retirement.chart_templates import remove_block
 from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.retiring import remove_bootstrap_objects
 from gitops_rollout.onboarding.synced.builds import Builder, Built
 from gitops_rollout.onboarding.synced.dependants import WAITED_FOR, restore_references
-from gitops_rollout.onboarding.synced.targets import SyncGraph, Target
+from gitops_rollout.onboarding.synced.targets import SyncGraph, Target, has_same_sources
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.passthrough.sync_review import key_of_workload
 from gitops_rollout.semantics.canonical import forms_equal
@@ -63,7 +64,10 @@ class Restorer:
                 other.name for other in remaining if (other.file, other.declaration, other.patch) == place
             }
             selects = partial(_has_title, owner.declaration)
-            if owner.declaration.startswith(f"{APPLICATION_SET}/"):
+            if owner.templated:
+                if not staying and (template := edits.read(owner.file)):
+                    edits.files[owner.file] = remove_block(template, owner.name)
+            elif owner.declaration.startswith(f"{APPLICATION_SET}/"):
                 edits.change(owner.file, selects, partial(stopping.skip_members, names=sorted(staying)))
             elif owner.patch and not staying:
                 for path in (("patches",), ("spec", "patches")):
@@ -90,7 +94,8 @@ class Restorer:
             title = f"{origin.kind}/{origin.name}"
             if key in rendered.objects and title in known:
                 copied = (entry for entry in self._retired if f"{entry.kind}/{entry.name}" == title)
-                if file := next((entry.file for entry in copied if not entry.rendered), ""):
+                file = next((entry.file for entry in copied if not entry.rendered), "")
+                if file and not self._is_exact_copy(rendered.manifest):
                     return f"the pipeline renders a copy of {file}, which its owner would ignore"
                 file = self._find_differing(origin, rendered.manifest)
                 return f"its owner would build {file} differently" if file else ""
@@ -101,6 +106,13 @@ class Restorer:
                 is_equal = written and forms_equal(kind.canonical(written.text), kind.canonical(spec.text))
                 return "" if is_equal else f"its owner would build {file} differently"
         return "no stopped or retired owner deploys it"
+
+    def _is_exact_copy(self, manifest: Object) -> bool:
+        """An ApplicationSet keeps its retired members up to date, so the cluster shows what they deploy."""
+        members = (live for live in self.stopped if at(live, "metadata", "ownerReferences"))
+        return manifest["kind"] == APPLICATION and any(
+            title_of(live) == title_of(manifest) and has_same_sources(live, manifest) for live in members
+        )
 
     def list_reverted(self, source: Source) -> list[str]:
         """Return the other objects that an old owner would build differently from the source."""

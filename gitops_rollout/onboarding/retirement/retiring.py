@@ -22,6 +22,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
 from gitops_rollout.cluster.sync_tools.unretired import list_unretired
 from gitops_rollout.onboarding.retirement import stopping
 from gitops_rollout.onboarding.retirement.bootstrap import Bootstrap, find_sync_file, name_bootstrap
+from gitops_rollout.onboarding.retirement.chart_templates import ChartTemplates
 from gitops_rollout.onboarding.retirement.declarations import Declarations
 from gitops_rollout.onboarding.retirement.file_edits import FileEdits
 from gitops_rollout.onboarding.retirement.stopping import NotRetired
@@ -52,6 +53,8 @@ class Retirement:
     warnings: list[str] = field(default_factory=list)
     holds: dict[ObjectName, SyncHold] = field(default_factory=dict)
     """Why an owner is not retired, unless the user has accepted that."""
+    unretired: dict[ObjectName, str] = field(default_factory=dict)
+    """The step by hand for each owner that cannot be retired, also if the user has accepted that."""
 
 
 class Retirer:
@@ -95,6 +98,7 @@ class Retirer:
 
     def _report_unretired(self, owner: OldOwner, cause: str) -> None:
         name = owner.name
+        self._result.unretired[name] = _describe_by_hand(owner)
         key = ObjectKey(name.namespace, name.group, name.kind, name.name)
         hold = SyncHold(key, "retirement", f"a commit could start it again. It cannot be {cause}")
         if hold.id not in self._accepted and owner.id not in self._accepted:
@@ -116,6 +120,10 @@ class Retirer:
         return Declarations(self._builder, self._pipeline, self._tools)
 
     @cached_property
+    def _templates(self) -> ChartTemplates:
+        return ChartTemplates(self._declarations, self._edits)
+
+    @cached_property
     def _read_by_pipeline(self) -> frozenset[str]:
         return self._builder.list_read(self._pipeline.source.paths)
 
@@ -124,33 +132,15 @@ class Retirer:
         parent = self._tools.syncers.get(owner.parent) if owner.parent else None
         if parent and parent.reads_output(output.root, output.branch, ()):
             return  # the output has it stopped
-        if (declared := self._declarations.find(owner.name)) is None:
+        declared = self._find_declared(owner)
+        is_templated = declared is None and bool(self._templates.list_parents(owner.name))
+        if declared is None and not is_templated:
             return
         others = unrelated_objects(owner)
         if applications := [name for name in others if name.kind in (*APPLICATION_KINDS, *API_VERSIONS)]:
             raise NotRetired(f"it also deploys {first_few(applications)}")
-        patch = ""
-        if self._declarations.is_shared(declared.file):
-            patch = self._add_patch(owner, declared)
-        elif declared.value["kind"] == APPLICATION_SET:
-            self._skip_member(declared, owner.name.name)
-        else:
-            self._change(declared, stopping.stop(declared.value, owner.parent.kind if owner.parent else ""))
         name = owner.name
-        is_rendered = owner.is_rendered and (
-            name.kind == APPLICATION or declared.file in self._read_by_pipeline
-        )
-        entry = RetiredOwner(
-            pipeline=self._pipeline.name,
-            kind=name.kind,
-            namespace=name.namespace,
-            name=name.name,
-            file=declared.file,
-            declaration=title_of(declared.value),
-            rendered=is_rendered,
-            patch=patch,
-            kustomizations=self._list_kustomizations(owner, declared.file),
-        )
+        entry = self._stop_in_template(owner) if declared is None else self._stop_declared(owner, declared)
         tree, commit = self._files.with_files(self._edits.files).tree, self._files.commit
         entry = replace(entry, digest=compute_digest(entry, read_declared(entry, tree, commit), tree, commit))
         self._record = replace(self._record, owners=(*self._record.owners, entry))
@@ -159,6 +149,71 @@ class Retirer:
             self._result.warnings.append(
                 f"only {name} created {first_few(others)}. Create that too when you rebuild the cluster"
             )
+
+    def _find_declared(self, owner: OldOwner) -> Built | None:
+        """Return None if Git lacks it, or has it in a chart. Raises NotRetired."""
+        parent = owner.parent
+        is_member = parent is not None and parent.kind == APPLICATION_SET
+        try:
+            return self._declarations.find(owner.name)
+        except NotRetired:
+            charts = self._templates.list_parents(parent if parent and is_member else owner.name)
+            if charts and (is_member or owner.name.kind != APPLICATION):
+                made = parent if is_member else "it"
+                raise NotRetired(f"a template of the chart {charts[0].folder or '.'} makes {made}") from None
+            if charts:
+                return None
+            if parent and (cause := self._templates.explain_unrendered(parent)):
+                raise NotRetired(cause) from None
+            raise
+
+    def _stop_in_template(self, owner: OldOwner) -> RetiredOwner:
+        name = owner.name
+        file = self._templates.retire(name, owner.parent.kind if owner.parent else "")
+        if not owner.is_rendered:
+            self._result.warnings.append(
+                f"from now on, edits to {name} in {file} or in that chart's values reach no cluster. Make "
+                "them in the files that the pipeline reads"
+            )
+        return RetiredOwner(
+            pipeline=self._pipeline.name,
+            kind=name.kind,
+            namespace=name.namespace,
+            name=name.name,
+            file=file,
+            declaration=owner.id,
+            rendered=owner.is_rendered,
+            templated=True,
+        )
+
+    def _stop_declared(self, owner: OldOwner, declared: Built) -> RetiredOwner:
+        name = owner.name
+        patch = ""
+        if self._declarations.is_shared(declared.file):
+            patch = self._add_patch(owner, declared)
+        elif declared.value["kind"] == APPLICATION_SET:
+            self._skip_member(declared, name.name)
+        else:
+            self._change(declared, stopping.stop(declared.value, owner.parent.kind if owner.parent else ""))
+        is_original = declared.file in self._read_by_pipeline or (
+            name.kind == APPLICATION and not self._reads_copy(owner)
+        )
+        return RetiredOwner(
+            pipeline=self._pipeline.name,
+            kind=name.kind,
+            namespace=name.namespace,
+            name=name.name,
+            file=declared.file,
+            declaration=title_of(declared.value),
+            rendered=owner.is_rendered and is_original,
+            patch=patch,
+            kustomizations=self._list_kustomizations(owner, declared.file),
+        )
+
+    def _reads_copy(self, owner: OldOwner) -> bool:
+        named = self._builder.search(f"kind.?: .?{APPLICATION}", owner.name.name)
+        read = (built.value for built in named if built.file in self._read_by_pipeline)
+        return any("kind" in value and title_of(value) == owner.id for value in read)
 
     def _list_kustomizations(self, owner: OldOwner, file: str) -> tuple[str, ...]:
         builder = self._builder
@@ -347,7 +402,10 @@ def _is_generated(file: str) -> bool:
 
 def _describe_by_hand(owner: OldOwner) -> str:
     if owner.name.kind == APPLICATION:
-        return f"In Git, give it the annotation {SKIP_RECONCILE}: 'true' for this cluster"
+        return (
+            f"In Git, give it the annotation {SKIP_RECONCILE}: 'true' for this cluster, and let that be "
+            "synced. That restarts no pod"
+        )
     if unrelated_objects(owner) and owner.name.kind == KUSTOMIZATION:
         return "Take the objects of the output out of its folder"
     return "In Git, give it `suspend: true` for this cluster"

@@ -65,13 +65,19 @@ def skip_members(application_set: Object, names: Sequence[str]) -> Object:
     """Make Argo CD ignore these Applications of a set with Go templates. Raises NotRetired."""
     if not names:
         return remove_field(application_set, (*_TEMPLATE_ANNOTATIONS, SKIP_RECONCILE))
-    parts = _ACTION.split(text(at(application_set, "spec", "template", "metadata", "name")))
+    name = print_name(text(at(application_set, "spec", "template", "metadata", "name")))
+    condition = f"{{{{ eq {name} {' '.join(map(json.dumps, names))} }}}}"
+    annotations = {**mapping(at(application_set, *_TEMPLATE_ANNOTATIONS)), SKIP_RECONCILE: condition}
+    return with_at(application_set, _TEMPLATE_ANNOTATIONS, annotations)
+
+
+def print_name(template: str) -> str:
+    """Return a Go template's expression that yields the same name as `template`. Raises NotRetired."""
+    parts = _ACTION.split(template)
     if any(map(_STATEMENT.match, parts[1::2])):
         raise NotRetired("the template of its name has a condition or a variable")
     words = [f"({part})" if index % 2 else json.dumps(part) for index, part in enumerate(parts) if part]
-    condition = f"{{{{ eq (print {' '.join(words)}) {' '.join(map(json.dumps, names))} }}}}"
-    annotations = {**mapping(at(application_set, *_TEMPLATE_ANNOTATIONS)), SKIP_RECONCILE: condition}
-    return with_at(application_set, _TEMPLATE_ANNOTATIONS, annotations)
+    return f"(print {' '.join(words)})"
 
 
 def with_go_templates(application_set: Object) -> Object:

@@ -204,7 +204,7 @@ def test_namespace_that_only_the_owner_created_is_bootstrapped_past_the_reposito
 @pytest.mark.parametrize(
     ("files", "root", "others", "reason"),
     [
-        ({"cluster/Chart.yaml": {"name": "apps"}}, argo("root", "cluster"), (), "from a template"),
+        ({}, argo("root", "elsewhere"), (), "another branch or repository"),
         ({}, argo("root", "cluster"), (ObjectName("apps", "Deployment", "web", "shop"),), "also deploys"),
         (
             {"roots/a.yaml": argo("a", "cluster"), "roots/b.yaml": argo("b", "cluster")},
@@ -218,8 +218,7 @@ def test_owner_that_cannot_be_retired_safely_is_left_alone_with_a_warning(
     repository, files, root, others, reason
 ):
     chat = argo("chat", "specs")
-    folder = "cluster/templates" if "cluster/Chart.yaml" in files else "cluster"
-    repository.write({f"{folder}/chat.yaml": chat, "specs/chat.yaml": SERVER, **files})
+    repository.write({"cluster/chat.yaml": chat, "specs/chat.yaml": SERVER, **files})
 
     plan = repository.retire(chat, applying(root, chat), others=others)
 
