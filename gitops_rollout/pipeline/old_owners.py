@@ -85,7 +85,8 @@ class OldOwnerCheck:
             context = self.pipeline.cluster.context if self.pipeline.cluster else None
             remedy = take if is_active else f"That is stopped now, so run: {kubectl(context, 'delete', name)}"
             message = f"{name} is a second copy, with {size}, which {owner.name} has started. {remedy}"
-            yield Problem(code=OLD_OWNER_RETURNED, message=message)
+            # The path makes each copy a failure of its own, so it is notified also after its owner's return.
+            yield Problem(path=f"{name.namespace}/{name.name}", code=OLD_OWNER_RETURNED, message=message)
         if is_active and not copies:
             is_retired = owner.name in list_retired(self.pipeline, self.record)
             message = f"{owner.name} applies the workloads beside the output, and undoes rollouts. {take}"
