@@ -54,7 +54,7 @@ class RetirementResult:
             "committed": self.is_committed,
             "next": self.next_step,
             "warnings": [*self.plan.warnings],
-            "finished": not (self.is_unfinished or self.plan.holds or self.next_step),
+            "finished": not (self.is_unfinished or self.plan.holds or self.plan.unretired or self.next_step),
         }
 
     def show(self, cli_options: str) -> None:

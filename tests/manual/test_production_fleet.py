@@ -7,6 +7,7 @@ with its generated settings, Secret and accounts. Kubelets, clients and `kubectl
 import base64
 import json
 import os
+import pty
 import re
 import signal
 import subprocess
@@ -22,12 +23,15 @@ from tests.cluster.support.installation import OURS
 from tests.commits.node import CONTROLLERS, FAILED, Node
 from tests.manual.guide import follows
 from tests.manual.pod import running_service_pods
-from tests.manual.production import NAMESPACE, Production
+from tests.manual.production import NAMESPACE, Production, open_production
+from tests.onboarding.charts import app_of_apps
 from tests.onboarding.manifests import deployment, service
+from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.servers.api_server import TOKEN, serve, wait_until
 from tests.servers.sync_tools import argocd, flux, real_controllers, repeating, run_sync_tool
 from tests.servers.sync_tools.objects import Objects, reference, with_metadata
+from tests.service.in_process import serve_post_handler
 
 pytestmark = [pytest.mark.real, pytest.mark.slow, pytest.mark.timeout(3000)]
 NAMES = ("staging", "prod")
@@ -125,6 +129,39 @@ def argocd_files(team, servers):
     }
 
 
+def chart_values(tag):
+    """Staging's tag is in a values file, and production's is in the values of its parent chart."""
+    helm = {"parameters": [{"name": "tag", "value": tag}]}
+    prod = {"name": "chat-prod", "path": "charts/llm", "helm": helm}
+    return {
+        "charts/llm/staging.yaml": f"tag: {tag}\n",
+        "apps/production.yaml": yaml.safe_dump({"apps": [prod]}),
+    }
+
+
+def with_charts(team, owners):
+    """Both owners deploy a chart, and an app-of-apps chart renders production's."""
+    source = {"path": "charts/llm", "helm": {"valueFiles": ["{{.name}}.yaml"]}}
+    owners["hub/staging.yaml"]["spec"]["template"]["spec"]["source"] |= source
+    parent = owners.pop("hub/prod.yaml")
+    parent["metadata"]["name"] = "apps"
+    parent["spec"]["source"] |= {"path": "apps", "helm": {"valueFiles": ["production.yaml"]}}
+    parent["spec"]["destination"] = {"server": "https://kubernetes.default.svc", "namespace": "argocd"}
+    owners["hub/apps.yaml"] = parent
+    files = app_of_apps(folder="apps", url=team.url)
+    files["apps/templates/apps.yaml"] = re.sub(
+        "destination: .*",
+        f"destination: {{name: prod, namespace: {NAMESPACE}}}",
+        files["apps/templates/apps.yaml"],
+    )
+    return files | {
+        "charts/llm/Chart.yaml": "apiVersion: v2\nname: llm\nversion: 0.1.0\n",
+        "charts/llm/values.yaml": "tag: v0\n",
+        "charts/llm/templates/all.yaml": specs("{{ .Values.tag }}")["envs/prod/chat.yaml"],
+        **chart_values("v1"),
+    }
+
+
 def flux_files(team, servers):
     """A neighbour depends on production's owner, and never becomes healthy."""
 
@@ -145,9 +182,14 @@ def flux_files(team, servers):
 
 
 @pytest.fixture(params=["real-argocd", "real-flux"])
-def fleet(request, guide, populated, tmp_path):
+def fleet(request, guide, populated, tmp_path, monkeypatch):
     """Return the team, which acts on the hub, and the clusters in which its model runs."""
-    name = request.param.removeprefix("real-")
+    has_charts = request.param == "argocd-charts"
+    name = "argocd" if has_charts else request.param.removeprefix("real-")
+    if has_charts:
+        helm = os.path.dirname(program("helm"))
+        monkeypatch.setenv("PATH", helm, prepend=":")
+        guide.environment["PATH"] += f":{helm}"
     real_controllers.read_crds(name)  # skips before any server starts
     with ExitStack() as stack:
         servers = {}
@@ -170,7 +212,8 @@ def fleet(request, guide, populated, tmp_path):
             stack.enter_context(server.collecting(tmp_path / context, *CONTROLLERS, "serviceaccount-token"))
         team = Team(guide, populated, tool, None, "")
         owners = (argocd_files if name == "argocd" else flux_files)(team, servers)
-        team.create_repository(specs("v1") | {path: yaml.safe_dump(value) for path, value in owners.items()})
+        files = with_charts(team, owners) if has_charts else specs("v1")
+        team.create_repository(files | {path: yaml.safe_dump(value) for path, value in owners.items()})
         root = team.sync_folder("root", "hub")
         unpruned = {"syncPolicy": {"automated": {"prune": False}}}
         if name == "flux":
@@ -198,7 +241,10 @@ def kill_install(guide, command, step, is_due=lambda: True):
 
 def shorten_rollouts(guide):
     """The stand-in pods answer no probe."""
-    for file in guide.folder.glob("envs/*/*rollout*.yaml"):
+    for file in (
+        *guide.folder.glob("envs/*/*rollout*.yaml"),
+        *guide.folder.glob("rollout-*/**/*-rollout.yaml"),
+    ):
         policy = yaml.safe_load(file.read_text())
         kept = {
             name: policy["spec"][name]
@@ -212,13 +258,13 @@ def shorten_rollouts(guide):
     )
 
 
-def roll_out(team, clusters, tag):
+def roll_out(team, clusters, tag, files=specs):
     def has_finished(cluster):
         with suppress(AssertionError):  # the service may not have set the gate's status yet
             team._merge_pull_requests()
         return [*cluster.list_servers().values()] == [tag]
 
-    team.push(specs(tag))
+    team.push(files(tag))
     for cluster in clusters.values():
         team.until(lambda cluster=cluster: has_finished(cluster))
 
@@ -243,7 +289,20 @@ def commit_unrelated(team, number):
         time.sleep(6)
 
 
-def revive_and_stop_again(team, staging):
+@pytest.fixture
+def receiver():
+    """Return the URL of a receiver of notifications, and the messages of the failures that it gets."""
+    messages = []
+
+    def receive(body):
+        messages.extend(failure["message"] for failure in json.loads(body)["data"].get("failures", ()))
+        return 200, {}
+
+    with serve_post_handler(receive) as url:
+        yield url, messages
+
+
+def revive_and_stop_again(team, staging, messages):
     """Under Argo CD, this is the state of a hand-over of 0.5.0 after a commit to the AppProject's windows."""
     guide = team.guide
     guide.shell(
@@ -259,6 +318,7 @@ def revive_and_stop_again(team, staging):
         team.push({".retired-owners": yaml.safe_dump(record), "hub/staging.yaml": first})
     team.until(lambda: "chat" in staging.list_servers())
     assert "is a second copy, with 2 pods and 2 GPUs" in guide.shell("gitops-rollout status")
+    team.until(lambda: any("is a second copy, with 2 pods and 2 GPUs" in message for message in messages))
 
     stopped = guide.shell("gitops-rollout adopt --take --push -p staging")
     print(stopped)
@@ -287,8 +347,9 @@ def give_back(team, name):
 
 
 @follows("start/production.md", "Before you start")
-def test_a_fleet_is_installed_despite_kills_stays_handed_over_and_leaves_for_good(guide, fleet):
+def test_a_fleet_is_installed_despite_kills_stays_handed_over_and_leaves_for_good(guide, receiver, fleet):
     team, clusters = fleet
+    url, messages = receiver
     first_pods = {name: set(cluster.node.pods) for name, cluster in clusters.items()}
     first_syncers = list_syncers(team)
 
@@ -296,6 +357,7 @@ def test_a_fleet_is_installed_despite_kills_stays_handed_over_and_leaves_for_goo
     print(summary)
     assert "not followed" not in " ".join(summary.split())
     (command,) = re.findall(r"gitops-rollout install[^#\n]*", summary)
+    guide.shell(f"echo 'notify: [{{name: chat, url: {url}}}]' >> gitops-rollout.yaml")
     shorten_rollouts(guide)
     guide.shell("git push -q")
 
@@ -319,7 +381,7 @@ def test_a_fleet_is_installed_despite_kills_stays_handed_over_and_leaves_for_goo
     assert {name: cluster.list_servers() for name, cluster in clusters.items()} == renamed
     assert "hand-over" not in guide.shell("gitops-rollout status")
 
-    revive_and_stop_again(team, clusters["staging"])
+    revive_and_stop_again(team, clusters["staging"], messages)
     assert clusters["staging"].list_servers() == renamed["staging"]
 
     for name in NAMES:
@@ -336,3 +398,81 @@ def test_a_fleet_is_installed_despite_kills_stays_handed_over_and_leaves_for_goo
     team.push(specs("v3"))
     team.until(lambda: all(cluster.list_servers() == {"chat": "v3"} for cluster in clusters.values()))
     assert not any(FAILED in cluster.answers for cluster in clusters.values())
+
+
+@pytest.mark.parametrize("fleet", ["argocd-charts"], indirect=True)
+@follows("start/production.md", "Before you start")
+def test_applications_of_a_chart_and_of_the_clusters_generator_are_handed_over_and_back(guide, fleet):
+    team, clusters = fleet
+    first_pods = {name: set(cluster.node.pods) for name, cluster in clusters.items()}
+    template = guide.shell("cat apps/templates/apps.yaml")
+
+    summary = guide.shell(INIT)
+    print(summary)
+    (command,) = re.findall(r"gitops-rollout install[^#\n]*", summary)
+    shorten_rollouts(guide)
+    guide.shell("git push -q")
+    installed = guide.shell(f"{command} --yes")
+    print(installed, guide.shell("git show"))
+    assert "Installed." in installed
+    assert {name: set(cluster.node.pods) for name, cluster in clusters.items()} == first_pods
+
+    roll_out(team, clusters, "v2", chart_values)
+    renamed = {name: cluster.list_servers() for name, cluster in clusters.items()}
+    assert not any("chat" in servers for servers in renamed.values())
+    commit_unrelated(team, 1)
+    assert {name: cluster.list_servers() for name, cluster in clusters.items()} == renamed
+    assert not re.search("hand-over|retired", guide.shell("gitops-rollout status"))
+
+    for name in NAMES:
+        give_back(team, name)
+    assert guide.shell("cat apps/templates/apps.yaml") == template
+    team.push(chart_values("v3"))
+    team.until(lambda: all(cluster.list_servers() == {"chat": "v3"} for cluster in clusters.values()))
+    assert not any(FAILED in cluster.answers for cluster in clusters.values())
+
+
+def answer_install(guide, command, keys):
+    """Run a command with a terminal as its input. Return its exit code and its output."""
+    keyboard, terminal = pty.openpty()
+    os.write(keyboard, keys)
+    options = {"cwd": guide.folder, "env": guide.environment, "stdin": terminal, "text": True}
+    done = subprocess.run(
+        ["sh", "-c", f"{BIN}/{command} 2>&1"], stdout=subprocess.PIPE, check=False, **options
+    )
+    os.close(keyboard)
+    os.close(terminal)
+    print(done.stdout)
+    return done.returncode, " ".join(done.stdout.split())
+
+
+@follows("start/production.md", "Before you start")
+def test_install_asks_once_and_ends_with_what_its_options_have_left_undone(guide, populated, tmp_path):
+    with open_production(guide, populated, tmp_path, "argocd", real=False) as team:
+        team.create_repository({"models/chat.yaml": specs("v1")["envs/prod/chat.yaml"]})
+        owner = team.tool.objects.get(team.sync_folder("models", "models"))
+        team.until(lambda: team.list("/apis/apps/v1", "deployments"))
+        declared = reference(*argocd.APPLICATION, "argocd", "models") | {"spec": owner["spec"]}
+        team.push(dict.fromkeys(("boot/models.yaml", "old/models.yaml"), yaml.safe_dump(declared)))
+        guide.shell(re.sub("--context.*hub", "--context production", INIT) + "; git push -q")
+        command = "gitops-rollout install --no-protect --accept Application/models:retirement"
+        before = guide.shell("git ls-remote origin; kubectl get namespaces,appprojects -A -o name")
+
+        for keys in (b"n\n", b"\n", b"\x04"):
+            code, output = answer_install(guide, command, keys)
+            assert (code, output.count("Go ahead?"), "[1/" in output) == (3, 1, False)
+            assert output.endswith("refused nothing was changed")
+        assert guide.shell("git ls-remote origin; kubectl get namespaces,appprojects -A -o name") == before
+
+        with running_service_pods(guide, team.server, tmp_path):
+            code, first = answer_install(guide, command, b"y\n")
+            assert (code, first.count("Go ahead?"), "Installed" in first) == (0, 1, False)
+            closing = first.partition("left to do:")[2]
+            assert "Application/models -n argocd is stopped only in the cluster" in closing
+            assert "The branch rollouts is not protected" in closing
+
+            second = guide.shell("gitops-rollout install --yes").partition("left to do:")[2]
+            assert ("only in the cluster" in second, "not protected" in second) == (True, False)
+
+            guide.shell("git rm -q old/models.yaml; git commit -qm 'Declare it once'; git push -q")
+            assert "Installed." in guide.shell("gitops-rollout install --yes")

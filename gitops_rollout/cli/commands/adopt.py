@@ -380,7 +380,8 @@ def _next_step(owner: OldOwner, survey: Survey, where: SelectedPipeline, retirem
         is_safe_to_remove=survey.is_safe_to_remove(owner),
         kubectl=kubectl_for(where.pipeline.separate_sync_cluster),
         is_retired=retirement.is_retired(owner.name),
-        is_unfinished=owner.name in (*retirement.plan.retired, *retirement.plan.holds),
+        is_unfinished=owner.name
+        in (*retirement.plan.retired, *retirement.plan.holds, *retirement.plan.unretired),
     )
     return complete_text(step, where.cli_options)
 

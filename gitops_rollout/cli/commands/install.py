@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from textwrap import indent
 from typing import Annotated
@@ -87,7 +88,17 @@ def install(
     _confirm(steps, yes=yes)
     for number, step in enumerate(steps, 1):
         _run_step(step, f"[{number}/{len(steps)}]")
-    console.out.print("Installed. `gitops-rollout status` shows the workloads.")
+    _conclude(list(installer.list_unfinished()))
+
+
+def _conclude(unfinished: Sequence[str]) -> None:
+    if not unfinished:
+        console.out.print("Installed. `gitops-rollout status` shows the workloads.")
+        return
+    console.out.print("The service runs, but this is left to do:", style="bold")
+    for task in unfinished:
+        console.out.print(f"  - {task}", markup=False, soft_wrap=True)
+    console.out.print("Then run `gitops-rollout install` again. `gitops-rollout status` shows the workloads.")
 
 
 def _check_image(folder: InstallFolder) -> None:
@@ -127,9 +138,13 @@ def _confirm(steps: Sequence[Step], *, yes: bool) -> None:
     console.out.print("These steps restart no model:", style="bold")
     for number, step in enumerate(steps, 1):
         console.out.print(f"  {number}. {step.title}", markup=False)
-    if not (yes or (sys.stdin.isatty() and typer.confirm("Go ahead?"))):
-        console.show_message("refused", "nothing was changed. Without a terminal, agree with --yes")
-        raise typer.Exit(ExitCode.REFUSED)
+    is_interactive = sys.stdin.isatty()
+    with suppress(typer.Abort):  # the end of the input declines too
+        if yes or (is_interactive and typer.confirm("Go ahead?")):
+            return
+    hint = "" if is_interactive else ". Without a terminal, agree with --yes"
+    console.show_message("refused", f"nothing was changed{hint}")
+    raise typer.Exit(ExitCode.REFUSED)
 
 
 def _run_step(step: Step, position: str) -> None:

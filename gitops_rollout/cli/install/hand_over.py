@@ -1,5 +1,6 @@
 """Preview and make the hand-over of one pipeline, as `adopt` does."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -11,14 +12,17 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cluster.sync_tools.owners import OwnerState
+from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.rollout.state.model import State
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class PlannedHandOver:
     preview: AdoptionOutcome
     former_owner: str
     accept: str
+    outcome: AdoptionOutcome | None = None
+    """None until `run` has made it."""
 
     @property
     def where(self) -> SelectedPipeline:
@@ -58,7 +62,18 @@ class PlannedHandOver:
             refuse("the hand-over is not finished; see above")
         for warning in outcome.retirement.plan.warnings:
             console.show_warning(warning)
+        self.outcome = outcome
         return ""
+
+    def list_unfinished(self) -> Iterator[str]:
+        """Yield the cause and the remedy for each owner that Git would start again."""
+        plan = (self.outcome or self.preview).retirement.plan
+        remedies: dict[ObjectName, str] = {name: str(hold).rstrip(".") for name, hold in plan.holds.items()}
+        for name, remedy in (remedies | plan.unretired).items():
+            yield (
+                f"The hand-over is not finished: {name} is stopped only in the cluster, so a commit or a "
+                f"rebuilt cluster can start a second copy. {remedy}."
+            )
 
 
 def refuse(cause: str) -> NoReturn:

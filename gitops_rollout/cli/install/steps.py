@@ -61,7 +61,7 @@ class Installer:
     def list_steps(self) -> Iterator[Step]:
         plan = self.folder.plan
         home = describe_site(plan.home)
-        if self.protects and (branches := self._list_unprotected()):
+        if self.protects and (branches := self._list_unprotected(is_installed=self._is_installed)):
             yield Step(f"Protect the branch {first_few(branches)}", self._protect)
         for hand_over in self.due_hand_overs:
             yield Step(hand_over.describe(), hand_over.run)
@@ -76,6 +76,16 @@ class Installer:
             yield Step("Wait until the output is applied", self._await_output)
         yield Step("Run doctor in the service's pod", self._run_doctor)
 
+    def list_unfinished(self) -> Iterator[str]:
+        """Yield the work that the user's options have left undone, once all steps have run."""
+        for hand_over in self.hand_overs:
+            yield from hand_over.list_unfinished()
+        if not self.protects and (branches := self._list_unprotected(is_installed=True)):
+            yield (
+                f"The branch {first_few(branches)} is not protected, so any writer can bypass a gate. If "
+                "your forge can protect it, export ADMIN_TOKEN and leave out --no-protect."
+            )
+
     @cached_property
     def due_hand_overs(self) -> list[PlannedHandOver]:
         return [each for each in self.hand_overs if not (self._is_installed and each.has_been_made)]
@@ -86,7 +96,7 @@ class Installer:
             run_kubectl(self.folder.plan.home, "get", *_SERVICE, "--ignore-not-found", "--output=name")
         )
 
-    def _list_unprotected(self) -> list[str]:
+    def _list_unprotected(self, *, is_installed: bool) -> list[str]:
         branches = []
         for selected in self.pipelines:
             forge = selected.pipeline.forge
@@ -99,7 +109,7 @@ class Installer:
             ):
                 rules = client.branch_rules()
                 # An earlier rule, such as one for all branches, may not let the service push.
-                if rules.protected and (self._is_installed or GATE_STATUS_NAME in rules.required_statuses):
+                if rules.protected and (is_installed or GATE_STATUS_NAME in rules.required_statuses):
                     continue
             branches.append(branch)
         return list(dict.fromkeys(branches))
