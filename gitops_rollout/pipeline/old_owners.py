@@ -66,7 +66,9 @@ class OldOwnerCheck:
         for owner in list_unretired(owners, self.pipeline, self.record):
             if owner.parent is not None:
                 warnings.append(Problem(code=_UNFINISHED, message=describe_unretired(owner)))
-        return OwnerFindings(warnings, now + (_INTERVAL if owners else _INTERVAL_WITHOUT_OWNERS))
+        # A retired owner may be missing, and a central tool's shows only once the output has been synced.
+        may_return = bool(owners or list_retired(self.pipeline, self.record))
+        return OwnerFindings(warnings, now + (_INTERVAL if may_return else _INTERVAL_WITHOUT_OWNERS))
 
     def _list_workloads(self) -> Iterator[tuple[ObjectName, WorkloadKey]]:
         """Yield each published workload under the name that the source gives it."""

@@ -1,14 +1,16 @@
 """A receiver learns that an old owner has come back, and then of each second copy that it starts."""
 
 import json
-from datetime import UTC, datetime
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.settings.settings import NotificationFormat, OutputSettings, Pipeline, SourceSettings
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
-from gitops_rollout.cluster.sync_tools.syncers import tool_object
+from gitops_rollout.cluster.sync_tools.syncers import SyncTools, tool_object
 from gitops_rollout.output.object_names import ObjectName
+from gitops_rollout.pipeline import old_owners
 from gitops_rollout.pipeline.old_owners import OldOwnerCheck
 from gitops_rollout.report.failures import FAILURE_WARNINGS
 from gitops_rollout.service.notifications.notifier import FileDeliveryRecord, Notifier
@@ -36,3 +38,12 @@ def test_each_second_copy_is_notified_although_its_owners_return_already_was(tmp
     assert "applies the workloads beside the output" in returned
     assert "Deployment/chat -n serving is a second copy, with 2 pods and 2 GPUs" in first
     assert "Deployment/coder -n serving is a second copy, with 1 pod and 8 GPUs" in second
+
+
+def test_retired_owner_is_looked_for_each_minute_although_the_cluster_does_not_show_it(monkeypatch):
+    monkeypatch.setattr(old_owners, "find_sync_tools", lambda _: SyncTools({}))
+    now = datetime.now(UTC)
+    check = OldOwnerCheck(replace(PIPELINE, apply=True), None, SimpleNamespace(workload_trees={}), {}, RECORD)
+
+    assert check.run(now).valid_until == now + timedelta(minutes=1)
+    assert replace(check, record=RetirementRecord()).run(now).valid_until == now + timedelta(minutes=30)
