@@ -108,6 +108,22 @@ def test_one_overlay_has_forge_cluster_prometheus_and_authority(tmp_path):
     assert f"generic {secret} --namespace=flux-system" in flux
 
 
+def test_the_secrets_script_can_check_its_files_first_and_names_the_variable_of_a_missing_one(tmp_path):
+    install(tmp_path, [PIPELINE], SyncTool.FLUX)
+    token = tmp_path / "token"
+    token.touch()
+
+    def check(**variables):
+        files = dict.fromkeys(("PASSWORD_FILE", "CA_FILE", "READ_TOKEN_FILE", "READ_CA_FILE"), str(token))
+        environment = {"PATH": "", "CHECK_ONLY": "1"} | files | variables  # so it cannot run kubectl
+        command = ["/bin/sh", str(tmp_path / "create-secrets.sh")]
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+    assert check().returncode == 0
+    missing = check(READ_TOKEN_FILE="absent")
+    assert (missing.returncode, "set READ_TOKEN_FILE" in missing.stderr) == (1, True)
+
+
 @pytest.mark.parametrize("served", [(), ("SecurityContextConstraints",)])
 def test_the_pod_reaches_any_resolver_and_leaves_its_ids_to_openshift(tmp_path, served):
     _, objects = install(tmp_path, [PIPELINE], cluster=cluster_with(served=served))

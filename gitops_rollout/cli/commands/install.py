@@ -23,7 +23,9 @@ from gitops_rollout.cli.selection import PipelineOptions, select_pipelines, time
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.onboarding.deploy import shipped
+from gitops_rollout.onboarding.deploy.installation import SECRETS_SCRIPT
 from gitops_rollout.onboarding.deploy.plan import PLAN_FILE
+from gitops_rollout.onboarding.deploy.secrets_script import CHECK_ONLY
 from gitops_rollout.onboarding.deploy.service import PLACEHOLDER_IMAGE
 from gitops_rollout.onboarding.repository import locate_checkout
 from gitops_rollout.pipeline.connections import resolve_repository_url
@@ -73,6 +75,7 @@ def install(
     with console.spinner("Checking the installation"):
         _check_image(opened)
         _check_pushed(opened, pipelines[0])
+        opened.run_script(SECRETS_SCRIPT, {CHECK_ONLY: "1"})
         for site in (opened.plan.home, *opened.plan.remotes):
             run_kubectl(site, "get", "--raw=/version")
     hand_overs = [

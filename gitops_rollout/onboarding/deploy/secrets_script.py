@@ -20,6 +20,11 @@ render() {{ kube create "$@" --dry-run=client --output=yaml; }}
 # Unlike a client-side apply, this copies no value into an annotation, and keeps other keys.
 save() {{ kube apply --server-side --force-conflicts --field-manager=gitops-rollout-setup --filename=-; }}
 """
+CHECK_ONLY = "CHECK_ONLY"
+"""With this variable, the script only checks that it can read its files."""
+_CHECK_FILE = """[ -r "${variable}" ] ||
+  {{ echo "cannot read ${variable}: set {variable} to the path of that file" >&2; exit 1; }}
+"""
 _FROM_SETTINGS = """# The service gets your settings, and the files that they name.
 [ -n "${{SETTINGS_FILE:-}}" ] || SETTINGS_FILE="$(dirname "$0")"/{file}
 "${{GITOPS_ROLLOUT:-gitops-rollout}}" install "$(dirname "$0")" --config "$SETTINGS_FILE" --print-config |
@@ -68,11 +73,9 @@ def render_secrets_script(
         f'[ -n "${{{variable}:-}}" ] || {variable}={_quote_path(path)}\n'
         for variable, path in variables.items()
     )
-    names = " ".join(f'"${variable}"' for variable in variables)
-    check = (
-        f'for file in {names}; do\n  [ -r "$file" ] || {{ echo "cannot read $file" >&2; exit 1; }}\ndone\n'
-    )
-    preamble = _HEADER + assignments + (check if variables else "") + _FUNCTIONS.format(kubectl=kubectl)
+    checks = "".join(_CHECK_FILE.format(variable=variable) for variable in variables)
+    stop = f'[ -z "${{{CHECK_ONLY}:-}}" ] || exit 0\n'
+    preamble = _HEADER + assignments + checks + stop + _FUNCTIONS.format(kubectl=kubectl)
     return "\n".join([preamble, *commands, ""])
 
 
