@@ -8,6 +8,7 @@ identical objects ours. It ends with a commit in the user's checkout that retire
 """
 
 import shlex
+import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import dataclass, replace
@@ -17,6 +18,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from rich.markup import escape
 
+from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -44,6 +46,7 @@ from gitops_rollout.cluster.sync_tools.lacking_fields import find_lacking_fields
 from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
+from gitops_rollout.cluster.sync_tools.self_heal import find_last_retry
 from gitops_rollout.errors import NotReadable, Refused
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
@@ -241,6 +244,7 @@ def run_adoption(  # noqa: PLR0915
             retirement = retiring.run(survey)
         if take:
             hand_over.skip_retired(survey, retirement.retired)
+            survey = _outlast_self_heal(hand_over, survey)
         copies = runner.check_old_owners(report, datetime.now(UTC)) if has_returned else None
         rows = [
             _table_row(workload, by_folder.get(workload_folder(workload.key)), runner)
@@ -255,6 +259,20 @@ def run_adoption(  # noqa: PLR0915
     return AdoptionOutcome(
         where, report, survey, retirement, rows, problems, would_change, is_held, takes_fields, unused
     )
+
+
+def _outlast_self_heal(hand_over: HandOver, survey: Survey) -> Survey:
+    """Wait for a stopped owner's last sync, and release what that has marked again."""
+    now = datetime.now(UTC)
+    due = find_last_retry(survey.owners, now)
+    if due is None:
+        return survey
+    seconds = int((due - now).total_seconds())
+    message = f"waiting {format_duration(seconds)}, because Argo CD may self-heal a stopped owner once more"
+    console.show_message("note", message)
+    time.sleep(seconds)
+    destinations = frozenset(owner.syncer.destination for owner in survey.owners if owner.syncer)
+    return hand_over.run(hand_over.survey(destinations))
 
 
 def _has_returned(survey: Survey, preview: Report) -> bool:

@@ -4,8 +4,9 @@ Start at `syncers`, which reads their objects. `owners` finds those that hold ob
 syncing it, `edits` builds the patches that end this, and `messages` describes both. Those three are pure.
 `holds` and `lacking_fields` add the reasons not to take from an owner, and `hand_over` sends the patches, for
 `adopt --take`. `giving_back` reverses them, and `unretired` finds the owners that Git would start again.
-`sync_requests` asks the tools to sync a new commit at once.
-`sync_cluster` reads them in another cluster. `pausing` builds the commands that pause and resume one.
+`self_heal` finds the last sync of a stopped Application. `sync_requests` asks the tools to sync a new commit
+at once. `sync_cluster` reads them in another cluster. `pausing` builds the commands that pause and resume
+one.
 
 `sync_state` gives the planner the sync's status. `helm_storage` lists a HelmRelease's objects from Helm's
 Secret, and `live_variables` substitutes Flux's variables for `adopt`.
