@@ -97,6 +97,7 @@ STEP_DURATION = timedelta(seconds=5)
 _MAX_LOAD_MINUTES = 120
 _MAX_STEPS = 4000  # limit on the steps of one round-robin phase
 _STALLED_WAITS = 500  # idle waits after which no later window will move an unfinished rollout
+_STALLED_TIME = timedelta(days=45)  # the same, for a service that recurring pod faults never leave idle
 _IDLE_POLLS = 20  # idle polls after which the interval grows to this fraction of the time bound
 
 
@@ -283,7 +284,8 @@ class Simulation:
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
         polls = unfinished and service.polls and liveness.may_continue
         times = self.list_due_times()
-        if not polls and self._idle_polls >= (_STALLED_WAITS if unfinished else _IDLE_POLLS):
+        is_idle = self._idle_polls >= (_STALLED_WAITS if unfinished else _IDLE_POLLS)
+        if not polls and (is_idle or liveness.time_without_progress > _STALLED_TIME):
             # A rollout window opens and closes for ever, and the service may wake for that.
             times = [time for time in times if time != service.wake_at]
         if polls:

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.reconcile.rules import decide, outage
+from gitops_rollout.reconcile.rules import decide, live_changes, outage
 from gitops_rollout.simulate.actors import actions
 from gitops_rollout.simulate.engine import Simulation
 from gitops_rollout.simulate.faults import Faults
@@ -94,3 +94,14 @@ def test_invariant_catches_a_pass_that_forgets_the_stop(monkeypatch):
     monkeypatch.setattr(actions, "is_recorded", lambda *_: True)
     world, _, _ = lose_git(at_half(), aborts=True)
     assert "emergency-stop-holds" in {violation.invariant.id for violation in world.violations}
+
+
+def test_invariant_catches_a_stop_that_shrinks_stable(monkeypatch):
+    real = live_changes._find_higher_counts
+    monkeypatch.setattr(live_changes, "_find_higher_counts", lambda *values: dict.fromkeys(real(*values), 0))
+    moments = moments_of_rollout(sweep_source("parallel-routed", "unattended", "Cluster"))
+    simulation = Simulation(fork(next(moment for moment in moments if share(moment.snapshot) == 1)))
+    simulation.actors.observer.has_cluster = True
+    simulation.disruptions.lose_git(timedelta(), LENGTH, timedelta(), was_fetched=True)
+    next(snapshot for snapshot in simulation._calm() if snapshot.description == "Git is back")
+    assert "emergency-stop-keeps-pods" in {found.invariant.id for found in simulation.world.violations}

@@ -64,6 +64,10 @@ class Liveness:
         return timedelta(seconds=soak + policy.retire_delay + waits) + _SLACK
 
     @property
+    def time_without_progress(self) -> timedelta:
+        return self.world.now - self._progressed_at
+
+    @property
     def may_continue(self) -> bool:
         """Return whether the rollout could still continue by itself, so that waiting is worthwhile."""
         return self.world.now <= self._progressed_at + self.time_limit or bool(self._unattended_wait())

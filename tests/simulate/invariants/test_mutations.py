@@ -233,14 +233,16 @@ def test_mutation_names_are_unique() -> None:
 def test_every_invariant_of_traffic_capacity_or_approval_has_a_mutation() -> None:
     caught = {sentence for mutation in ALL_MUTATIONS.values() for sentence in mutation.expected}
     without = {name for name, sentence in SENTENCES.items() if sentence not in caught}
-    # These concern counters and history. test_bounds.py has the mutations of the time bound, and
-    # test_planners.py that of the counts.
+    # These concern counters and history. test_bounds.py has the mutations of the time bound,
+    # test_planners.py that of the counts, and test_git_outage.py those of the emergency stop.
     assert without == {
         "accepted-versions-grow",
         "attempt-never-falls",
         "no-force-push",
         "bounded-time",
         "count-is-kept",
+        "emergency-stop-holds",
+        "emergency-stop-keeps-pods",
     }
 
 

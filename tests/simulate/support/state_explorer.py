@@ -198,7 +198,8 @@ def _describe_head(head: PublishedCommit) -> tuple[str, bool]:
 def _without_counters(state: State) -> State:
     since = Since(changed="", drain="on" if state.since.drain else None)
     rejected = replace(state.rejected, attempt=0) if state.rejected is not None else None
-    return replace(state, seq=0, attempt=0, since=since, rejected=rejected)
+    vetoes = tuple(dict.fromkeys(replace(veto, attempt=0) for veto in state.vetoes))
+    return replace(state, seq=0, attempt=0, since=since, rejected=rejected, vetoes=vetoes)
 
 
 @lru_cache(4096)
