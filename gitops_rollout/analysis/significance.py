@@ -217,9 +217,9 @@ class Judge:
             return True
         if bad > total * allowed or self.tally.share(end // 2, end) > self.limit.allowed_share(end // 2, end):
             return False
-        uncertainty = (
-            1 if _has_outgrown_baseline(self.limit, total) else self.limit.uncertainty(0, end, total)
-        )
+        # An error in stable's share cannot take the limit below its floor.
+        is_certain = allowed <= self.limit.share + _EPSILON or _has_outgrown_baseline(self.limit, total)
+        uncertainty = 1 if is_certain else self.limit.uncertainty(0, end, total)
         requests = total / max(min(dispersion, _PASS_DISPERSION), uncertainty)
         worse = min(self._share_to_rule_out(allowed), (1 + allowed) / 2)
         return _z_score(bad / total, worse, requests) <= -(_Z_PASS if self.rules.is_last else _Z_CLEAR)

@@ -121,8 +121,10 @@ def test_refusals_fail_while_a_later_round_loads():
     assert step.play(0, ready=None, began=0, first_soak=0)[0] is Answer.NO
 
 
-@pytest.mark.parametrize(("slices", "is_clear"), [(10, False), (20, True)])
-def test_short_baseline_from_the_past_delays_an_early_pass_only_until_it_is_outgrown(slices, is_clear):
-    limit = Limit(0.01, 1.5, Tally([0], [120]), is_tail=True)
+@pytest.mark.parametrize(
+    ("slow", "slices", "is_clear"), [(4, 10, False), (4, 20, True), (0, 5, False), (0, 10, True)]
+)
+def test_short_baseline_delays_an_early_pass_only_while_the_limit_depends_on_it(slow, slices, is_clear):
+    limit = Limit(0.01, 1.5, Tally([slow], [120]), is_tail=True)
     rules = Rules(40, 8, may_be_clear=True, is_last=True)
     assert Judge(Tally([0] * slices, [30] * slices), [True] * slices, limit, rules).is_clear() is is_clear
