@@ -569,6 +569,15 @@ def test_capacity_returns_in_time_when_new_pods_find_no_room(seed):
     assert run_seed(seed).failures == []
 
 
+@pytest.mark.parametrize("seed", [3005818, 3008324], ids=["a neighbour's round", "retireDelay"])
+def test_the_wait_before_the_last_round_is_not_repeated(seed):
+    assert run_seed(seed).failures == []
+
+
+def test_a_round_that_resumes_after_a_postponement_needs_no_second_verdict():
+    assert run_seed(3009152).failures == []
+
+
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="the canary keeps the GPU until it has drained")
 def test_a_canary_does_not_take_the_gpu_that_a_rollout_without_surge_has_freed():
     fleet = outage_goal.draw_fleet(700531)

@@ -64,9 +64,6 @@ FOUND_FAULTS = {
     "a larger replica in place stopped its predecessor before its node had come": 3007384,
     "the replica that a newer commit had taken over in place stayed idle during the next round": 3007457,
     "the round after a step with little traffic was smaller than maxUnavailable": 3008677,
-    "a wait for room at the end of retireDelay started that delay again": 3008324,
-    "a neighbour's round of the same size started the last drain again": 3005818,
-    "a round that resumed after a postponement counted as the first of its step": 3009152,
 }
 
 OPEN_FAULTS = {
