@@ -86,5 +86,6 @@ OPEN_FAULTS = {
     "the pending pods of a Whole graph in mid-update take the GPU of an evicted neighbour": 3008761,
     "another team's pod arrives while the sync of a round stalls": 3009049,
     "cleanup: Deadline completes a Manual rollout while a stalled sync keeps stable running": 3007701,
+    "a rollout without surge waits for ever behind the pending pod of a Manual one": 3009721,
 }
-"""These still fail. `test_resizing.py` has further ones."""
+"""These still fail."""
