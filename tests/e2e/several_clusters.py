@@ -418,4 +418,4 @@ def test_an_upgrade_keeps_one_regions_abort_and_finishes_the_approved_rollout_of
         assert canary <= second.node.pods.keys()
         assert [{*staging.node.pods}, {*first.node.pods}] == untouched
         assert {*first.answers[answered:]} == {1}
-        assert "corrupts tool calls" in fleet.command("status", "chat", "-p", FIRST)
+        assert "Aborted; the source still has this revision" in fleet.command("status", "chat", "-p", FIRST)
