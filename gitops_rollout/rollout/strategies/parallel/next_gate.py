@@ -124,7 +124,8 @@ def _has_underused_replicas(state: State, now: Allocation) -> bool:
     """
     if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < no_surge.FULL_ROUNDS_FORMAT:
         return False
-    return now.route.weight < limits.candidate_share(now, now.candidate.published)
+    # The successor of a lost stable takes one round in any case.
+    return not state.lostStable and now.route.weight < limits.candidate_share(now, now.candidate.published)
 
 
 def step_move(kind: Kind, history: History, state: State, partition: Thresholds, weight: int = 0) -> Move:
