@@ -191,18 +191,34 @@ def test_override_lets_a_larger_replica_in_place_order_its_node():
     assert member.is_updated
 
 
-def test_stable_keeps_its_count_while_an_outsider_would_get_the_freed_gpu():
+def lower_count_behind_an_outsider(patience):
     policy = {"proof": "Cluster", "strategy": "Parallel", "renames": "Accepted", "capacity": {"maxSurge": 1}}
     fleet = Fleet([build_source("chat", "serving", 4, policy, new_replicas=3)], GpuPool(0))
-    (member,) = fleet.members
-    fleet.pool.queue_foreign_pod(fleet.now, timedelta(hours=1), patience=timedelta(hours=2))
+    fleet.pool.queue_foreign_pod(fleet.now, timedelta(hours=1), patience=patience)
     fleet.run(hours=1.5)
+    return fleet
+
+
+def test_stable_keeps_its_count_while_an_outsider_would_get_the_freed_gpu():
+    fleet = lower_count_behind_an_outsider(patience=timedelta(hours=2))
+    (member,) = fleet.members
     snapshot = member.world.snapshot
     assert snapshot.count(snapshot.state.stable).ready == 4
     notes = member.world.services[0].last_rendered.plan.notes
     assert any("stable keeps its count" in note.message for note in notes)
     fleet.run(hours=8)
     assert (fleet.violations, member.is_updated) == ([], True)
+
+
+def test_count_that_is_committed_alone_scales_down_despite_an_outsider():
+    fleet = lower_count_behind_an_outsider(patience=timedelta(days=2))
+    (member,) = fleet.members
+    world = member.world
+    world.source_state = world.source.state(BEFORE, 3)
+    member.wake()
+    fleet.run(hours=0.5)
+    state = world.snapshot.state
+    assert (world.snapshot.count(state.stable).ready, state.candidate) == (3, None)
 
 
 def test_round_leaves_no_gpu_to_a_pending_pod_if_the_next_round_needs_it():
