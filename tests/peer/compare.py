@@ -3,8 +3,7 @@
 docs/reference/performance.md has the results. The file name keeps this out of the other test targets.
 
 - Cluster: the real API server, scheduler, controller-manager, Traefik and Prometheus. Each rollout has its
-  own namespace and node. All run at once, which lengthens our passes. For the published figures, other tests
-  shared the two cores at a lower priority.
+  own namespace and node. All run at once, which lengthens our passes.
 - Workload: one Deployment of 4 replicas, with a readiness probe and a `preStop` sleep of 15 s. A stand-in
   kubelet runs examples/trial/engine.py, which answers in 0.22 s and has no queue or cache. GPUs exist only as
   a resource, and a model loads in 20 s.
