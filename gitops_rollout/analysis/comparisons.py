@@ -12,13 +12,14 @@ bucket therefore shows only in the mean.
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from math import inf
+from statistics import median_low
 from typing import NamedTuple
 
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_queries import Counts
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.wording import format_fraction
-from gitops_rollout.analysis.work import BLOCK_SECONDS, WorkLog, add_up, divide
+from gitops_rollout.analysis.work import WorkLog, divide
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource
 from gitops_rollout.api.metrics.presets import SLOW_SHARE, CounterRole, Preset
@@ -200,12 +201,9 @@ def lacks_cache_hits(work: EqualWork, source: MetricSource) -> bool:
 
 
 def _steady_hit_rate(log: WorkLog) -> float:
-    """Return the hit rate without the largest burst of hits, which may be the probe's long prompts."""
-    end = len(log.requests)
-    size = min(max(2, BLOCK_SECONDS // log.step), end // 2)
-    hits = log.counts.growth_of(CounterRole.CACHED_TOKENS)
-    start = max(range(end - size + 1), key=lambda first: sum(hits[first : first + size]))
-    return add_up((log.between(0, start), log.between(start + size, end))).hit_rate
+    """Return the median hit rate of the slices with prompts. Probes of stable cause bursts of hits."""
+    slices = (log.between(index, index + 1) for index in range(len(log.requests)))
+    return median_low([work.hit_rate for work in slices if work.prompt_tokens] or [0])
 
 
 def describe_work(work: EqualWork) -> str:

@@ -181,11 +181,25 @@ def test_candidate_that_answers_nothing_is_stopped_at_once(candidate):
     assert (exposed.verdict, exposed.total_seconds) == (Answer.NO, 180)
 
 
-@pytest.mark.parametrize(("stable_hits", "is_lost"), [([1500] * 40, True), ([30_000] * 2 + [0] * 38, False)])
-def test_one_burst_of_hits_on_stable_does_not_prove_a_lost_cache(stable_hits, is_lost):
+STABLE_HITS = {
+    "steady": ([1500] * 40, True),
+    "steady after an idle time": ([None] * 30 + [1500] * 10, True),
+    "one burst": ([30_000] * 2 + [0] * 38, False),
+    "three probes": (([30_000] * 2 + [0] * 11) * 3 + [0], False),
+    "one slow probe": ([30_000] * 16 + [0] * 24, False),
+}
+
+
+@pytest.mark.parametrize(("stable_hits", "is_lost"), STABLE_HITS.values(), ids=STABLE_HITS)
+def test_only_steady_hits_on_stable_prove_a_lost_cache(stable_hits, is_lost):
     def log(hits):
-        tokens = {"cached_tokens": hits, "prompt_tokens": [6000 + count for count in hits]}
-        return WorkLog(Counts([True] * 40, tokens, {float("inf"): [300] * 40}), 15)
+        """A slice with None has no request."""
+        tokens = {
+            "cached_tokens": [count or 0 for count in hits],
+            "prompt_tokens": [0 if count is None else 6000 + count for count in hits],
+        }
+        requests = [0 if count is None else 300 for count in hits]
+        return WorkLog(Counts([True] * 40, tokens, {float("inf"): requests}), 15)
 
     work = EqualWork(
         Preset.TTFT, log([0] * 40), log(stable_hits), concurrent=False, read_earlier=lambda: None
