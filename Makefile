@@ -158,7 +158,8 @@ test-oldest: $(INSTALLED)
 
 test-upstream: programs prometheus
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
-	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/manual/test_production*.py -k "real-flux or real-argocd"
+	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py \
+		-k "real-flux or real-argocd"
 
 test-differential: programs
 	tests/e2e/isolated $(BIN)/pytest -m "slow or real" $(if $(filter 1,$(RECORD)),--update-golden) tests/source/differential
