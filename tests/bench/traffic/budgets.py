@@ -129,6 +129,8 @@ class BudgetRollout(Rollout):
 
     def at(self, query, moments):
         """Answer a range query, as the `Metrics` port does."""
+        if query.startswith("max_over_time(up{"):
+            return []  # it looks for the pods of other clusters, and there is only one
         state = self.world.snapshot.state
         prefix = state.graph(state.candidate).name.partition("-")[0]  # of its pods' names
         is_candidate = state.candidate in query or prefix in query
