@@ -4,8 +4,8 @@ The simulator runs the production planner, with models that load for 40 minutes.
 into its ready pods, and the production checks judge them. So every pod has the load that our sizing gives it.
 
 A client leaves a queue after 10 minutes. Half of the services have 2 replicas and half have 4; with downtime
-they have one. Steps and checks are `init`'s. The `max` rows replace each `maxRatio` with 1.5 times stable's
-p95 before the rollout.
+they have one. Steps and checks are `init`'s. The `max` rows replace each latency's `maxRatio` with 1.5 times
+stable's p95 before the rollout.
 """
 
 import json
@@ -86,7 +86,8 @@ class BudgetRollout(Rollout):
         source = gpu_source("serving", capacity, self.service.replicas)
         checks = Checks(Engine.VLLM, names_engine=True, rolls_back=True).to_json()
         for check in checks:
-            if has_fixed_limits and check.pop("maxRatio", None):
+            if has_fixed_limits and check["preset"] in ("ttft", "itl"):
+                del check["maxRatio"]
                 check["max"] = round(_HEADROOM * self.old.p95(check["preset"]), 3)
         replicas = self.service.replicas
         surge = yaml.safe_load(capacity)["maxSurge"]
