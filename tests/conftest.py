@@ -3,7 +3,6 @@
 import gc
 import os
 import shutil
-import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -47,10 +46,6 @@ settings.register_profile(
 )
 settings.load_profile("project")
 
-
-# Allow bytecode caching: tests start hundreds of interpreters, and each would recompile the package.
-os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-sys.dont_write_bytecode = False
 
 # Collect garbage less often. Simulations keep whole trees and histories alive, and rescanning them took an
 # eighth of the CPU time of the model, simulator and loader tests.
