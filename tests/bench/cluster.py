@@ -7,7 +7,6 @@ Waiting Deployments may take twice the requests and CPU of ModelServings. To com
 take turns, because a machine's speed can drift while the second one is set up.
 """
 
-import gc
 import json
 import sys
 import tempfile
@@ -277,5 +276,4 @@ def print_passes(servings: dict[str, Pass], deployments: dict[str, Pass]) -> Non
 
 if __name__ == "__main__":
     print_comparison_header()
-    gc.set_threshold(20_000)  # as the command line does
     print_passes(*print_rows(*map(int, sys.argv[1:])))

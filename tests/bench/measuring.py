@@ -1,5 +1,6 @@
 """Clocks and table printing that the benchmarks share."""
 
+import gc
 import os
 import re
 import resource
@@ -26,10 +27,15 @@ class Cost:
 
 
 def measure(action: Callable[[], object]) -> Cost:
-    """Run `action` once."""
-    started, used = time.perf_counter(), _cpu_seconds()
-    action()
-    return Cost(time.perf_counter() - started, _cpu_seconds() - used)
+    """Run `action` once, and collect garbage as rarely as the command line does."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(20_000)
+    try:
+        started, used = time.perf_counter(), _cpu_seconds()
+        action()
+        return Cost(time.perf_counter() - started, _cpu_seconds() - used)
+    finally:
+        gc.set_threshold(*thresholds)
 
 
 def _cpu_seconds() -> float:

@@ -4,7 +4,6 @@ Each command is a new process with the cache of the passes, and ten workloads ha
 have no policy. `status NAME` also lints the policy of every workload that has one, at about 0.5 ms each.
 """
 
-import gc
 import json
 import subprocess
 import sys
@@ -232,8 +231,6 @@ def print_command_rows(large: Bench) -> None:
 
 
 def print_rows(size: int = 10_000) -> None:
-    thresholds = gc.get_threshold()
-    gc.set_threshold(20_000)  # as the command line does
     with tempfile.TemporaryDirectory() as folder:
         bench = build(Path(folder), size)
         print_first_pass_row(bench)
@@ -249,7 +246,6 @@ def print_rows(size: int = 10_000) -> None:
             commit_files(bench.source, "main", {spec_path(number): spec(number, "2.0")})
             changed.append(measure(bench.publish_change))
         print_command_rows(bench)
-    gc.set_threshold(*thresholds)
     specs = f"{size:,} specs"
     print_comparison(
         f"an idle pass, {specs}", lowest(idle), "two `git ls-remote`", lowest(listings), 1.5, by_cpu=False
