@@ -487,7 +487,10 @@ ENDS = Invariant("rollout-ends", "every rollout ends once faults stop and its ga
 ROLLBACK_ENDS = Invariant("rollback-ends", "an aborted candidate has no traffic after its deadlines")
 KEEPS_TO_STEP = Invariant("keeps-to-step", "no gate moves more replicas than its step allows")
 PROVEN = Invariant("steps-are-proven", "no gate opens before the previous commit is proven")
-CHECKED = Invariant("checks-hold-steps", "no step advances before the checks of the previous step pass")
+CHECKED = Invariant(
+    "checks-hold-steps",
+    "no step advances before the checks of the previous step pass, unless stable cannot start a pod",
+)
 BOUNDED_TIME = Invariant(
     "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"
 )

@@ -66,7 +66,7 @@ def checks_have_passed(service: SimulatedService) -> str:
     next_step = rendered.plan.state.published.step if taken else gate_step
     steps = {known.name for known in gates.rollout_steps(_kind(service, state), state)}
     # Only a move to another policy step waits for checks: a rollback or a gate of this step does not.
-    if step is None or state.phase is not RolloutPhase.ROLLING_OUT:
+    if step is None or state.phase is not RolloutPhase.ROLLING_OUT or _replaces_lost_stable(service):
         return ""
     # Under `maxSurge`, a step's first round can start before that step counts as published. The checks must
     # hold that round. Its traffic then follows as that of any step does.
@@ -94,6 +94,15 @@ def checks_have_passed(service: SimulatedService) -> str:
         tuple(Fact(FactType.PASSED, check.name) for check in step.checks if check.name not in passed)
     )
     return f"{next_step} follows {step.name} without proof of: {missing[0]}" if missing else ""
+
+
+def _replaces_lost_stable(service: SimulatedService) -> bool:
+    """Return whether the pass skips to the last step, and the cluster confirms that stable serves nothing."""
+    state = service.last_rendered.plan.state if service.last_rendered is not None else None
+    if state is None or not state.lostStable:
+        return False
+    serving = service.observation.request_replicas(state.stable)
+    return 0 in serving.values()
 
 
 def _exceeds_step(

@@ -194,7 +194,7 @@ MUTATIONS = {
         checks,
         "unpassed_checks",
         lambda _real: lambda _inputs, _draft: (),
-        "no step advances before the checks of the previous step pass",
+        "no step advances before the checks of the previous step pass, unless stable cannot start a pod",
         policy="checked",
         faults="unknown-facts",
     ),
