@@ -15,6 +15,7 @@ from typing import TypeAlias
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.errors import Refused
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.rules.stop_marks import is_recorded
 from gitops_rollout.rollout.routers.delivery import policy_to_send
@@ -448,7 +449,10 @@ class Actors:
         self._consecutive_writes = 0
         outside = replace(self.observer.outside_systems(), cluster=None, admission=None)
         observation = self.observer.observe() if self.observer.has_cluster else EMPTY_OBSERVATION
-        self._begin_pass(self.command_process, command, observation, outside)
+        try:
+            self._begin_pass(self.command_process, command, observation, outside)
+        except Refused:  # only for what this pass sees, such as an unreadable source
+            return ""
         while self.command_process.has_pushes:
             self.command_process.push()
         self.record_excuses(self.command_process.last_rendered, self.command_process.observation)

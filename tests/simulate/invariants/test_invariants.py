@@ -140,6 +140,14 @@ def test_the_death_of_a_group_beyond_a_gap_is_not_blamed_on_the_service() -> Non
     assert run_findings("observed", "some", 34) == []
 
 
+def test_a_command_that_only_an_unreadable_source_refuses_does_not_end_the_run() -> None:
+    assert run_findings("whole", "all", 1000001) == []
+
+
+def test_the_repair_of_a_lost_stable_need_not_wait_for_a_check() -> None:
+    assert run_findings("checked", "all", 1000002) == []
+
+
 def test_equal_seeds_give_equal_runs() -> None:
     first, again = (run("routed", "all", 7).world for _ in range(2))
     assert (first.tick, first.branch.head, first.now) == (again.tick, again.branch.head, again.now)
