@@ -97,7 +97,8 @@ STEP_DURATION = timedelta(seconds=5)
 _MAX_LOAD_MINUTES = 120
 _MAX_STEPS = 4000  # limit on the steps of one round-robin phase
 _STALLED_WAITS = 500  # idle waits after which no later window will move an unfinished rollout
-_STALLED_TIME = timedelta(days=45)  # the same, for a service that recurring pod faults never leave idle
+_STALLED_TIME = timedelta(days=45)  # the same, for a service that opens and closes a gate with each window
+_BROKEN_TIME = timedelta(days=1)  # after which a person repairs the pods of a stalled rollout
 _IDLE_POLLS = 20  # idle polls after which the interval grows to this fraction of the time bound
 
 
@@ -285,7 +286,8 @@ class Simulation:
         polls = unfinished and service.polls and liveness.may_continue
         times = self.list_due_times()
         is_idle = self._idle_polls >= (_STALLED_WAITS if unfinished else _IDLE_POLLS)
-        if not polls and (is_idle or liveness.time_without_progress > _STALLED_TIME):
+        patience = _BROKEN_TIME if self.world.faults.pod_fault_rates else _STALLED_TIME
+        if not polls and (is_idle or liveness.time_without_progress > patience):
             # A rollout window opens and closes for ever, and the service may wake for that.
             times = [time for time in times if time != service.wake_at]
         if polls:

@@ -108,8 +108,9 @@ def test_a_scaling_in_mid_rollout_adds_nothing_to_a_candidate(policy: str, seed:
     assert run_findings(policy, "some", seed) == []
 
 
-def test_a_run_ends_although_a_rollout_window_keeps_waking_the_service() -> None:
-    assert run_findings("routers-told", "all", 4) == []
+@pytest.mark.parametrize("policy", ["routers-told", "no-room-v1.0"])
+def test_a_run_ends_although_a_rollout_window_keeps_waking_the_service(policy: str) -> None:
+    assert run_findings(policy, "all", 4) == []
 
 
 QUICK_SCENARIOS = ("plain", "routed", "parallel-main", "in-place-routers")
