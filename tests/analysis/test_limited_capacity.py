@@ -25,6 +25,12 @@ def test_identical_revision_outlasts_the_overload_of_a_missing_replica():
     assert "not judged" not in str(outcome.findings)
 
 
+@pytest.mark.parametrize(("decode", "verdict"), [(1, "yes"), (3, "no")])
+def test_after_downtime_a_fixed_limit_needs_no_baseline(decode, verdict):
+    rollout = BudgetRollout(replace(QUIET, replicas=1), Candidate(decode=decode), seed=0)
+    assert rollout.run_within("downtime", has_fixed_limits=True).verdict == verdict
+
+
 def test_after_downtime_the_baseline_is_stable_before_it_stopped():
     outcome = BudgetRollout(replace(QUIET, replicas=1), Candidate(decode=3), seed=0).run_within("downtime")
     assert outcome.verdict == "no"
