@@ -19,7 +19,7 @@ def test_a_passing_step_advances_and_a_failing_step_rolls_back(groups: Stage, tm
     groups.change("0.10.1", "0.10.2")
     offered = groups.until("WaitingForGate", merges=0).state
     assert offered is not None
-    pod = Pod(str(offered.offered), groups.namespace, failing=Minutes(50, 180))
+    pod = Pod(str(offered.offered), groups.namespace, "chat-3-decode-0-0", failing=Minutes(50, 180))
     (tmp_path / "prometheus").mkdir()
     with serve(tmp_path / "prometheus", pod.history(180)) as url:
         groups.settings["pipelines"][0]["metrics"] = {"url": url}
