@@ -46,11 +46,16 @@ class RandomPicker:
 
 
 @pytest.fixture
-def stage(server, tmp_path, monkeypatch):
+def gateway():
+    return disaggregated.CONTROLLER
+
+
+@pytest.fixture
+def stage(server, gateway, tmp_path, monkeypatch):
     install_crds(server, KTHENA, *ROUTES, *GATEWAYS)
     namespace = f"rolled-{secrets.token_hex(4)}"
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
-    create_gateway(server, disaggregated.CONTROLLER, namespace, "edge")
+    create_gateway(server, gateway, namespace, "edge")
     picker = PICKER.rpartition("---")[0].replace(", nodePort: 30001", "")
     rules = "rules: [{apiGroups: [''], resources: [pods], verbs: [watch]}], kind: Role, metadata"
     account = PLUGINS.replace("kind: Role, metadata", rules)
@@ -68,7 +73,7 @@ def stage(server, tmp_path, monkeypatch):
     controller.tick()
     stage.players += [
         controller,
-        GatewayPlayer(server, namespace, controller=disaggregated.CONTROLLER),
+        GatewayPlayer(server, namespace, controller=gateway),
         RandomPicker(server, namespace),
     ]
     disaggregated.take_over(stage)
@@ -85,6 +90,7 @@ def test_no_pair_crosses_revisions_in_an_abort(stage):
     assert set(stage.players[-1].pairs) == {("1", "1"), ("3", "3")}
 
 
+@pytest.mark.parametrize("gateway", ["agentgateway.dev/agentgateway"], ids=["agentgateway"])
 def test_fleet_policy_of_the_readme_takes_one_merge_and_one_spare_group(stage):
     blocks = read_blocks((ROOT / "README.md").read_text(encoding="utf-8"))
     (policy,) = (block.text for block in blocks if "ModelServing/chat" in block.text)
