@@ -86,9 +86,8 @@ def test_a_check_without_data_and_a_failed_check_never_look_fine(groups, tmp_pat
     groups.change("0.10.1", "0.10.2")
     offered = groups.until("WaitingForGate", merges=0).state.offered
     (tmp_path / "prometheus").mkdir()
-    with serve(
-        tmp_path / "prometheus", Pod(offered, groups.namespace, failing=Minutes(50, 180)).history(180)
-    ) as url:
+    pod = Pod(offered, groups.namespace, "chat-3-decode-0-0", failing=Minutes(50, 180))
+    with serve(tmp_path / "prometheus", pod.history(180)) as url:
         groups.settings["pipelines"][0]["metrics"] = {"url": url}
         groups.until("Soaking", merges=1)
         # The command reads the real clock: the deadline has passed, and Prometheus has no such late sample.
