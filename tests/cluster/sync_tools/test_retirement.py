@@ -59,6 +59,8 @@ def handed_over(environment, root, tmp_path, monkeypatch):
     git("config", "user.email", "test@example.com")
     taken = pipeline("adopt", "--take")
     assert ("git push" in taken.err, "can stay there" in taken.out) == (True, True)
+    # During a refresh, Argo CD drops a request for another, and finds the push only at its next poll.
+    environment.tool.resync()
     assert "to do" not in pipeline("adopt", "--take", "--push").err
     assert pipeline("once").code == 0
     environment.until(environment.is_synced)
