@@ -1,5 +1,6 @@
 """Install Volcano from its Helm chart, and run its scheduler and controllers, without its webhooks."""
 
+import secrets
 import subprocess
 from contextlib import ExitStack, contextmanager
 
@@ -75,6 +76,8 @@ class Volcano:
     def __init__(self, server):
         self.server = server
         self._queues = set()
+        # Volcano's cache can keep a job that was deleted in mid-sync, and then ignores a new one of its name.
+        self._suffix = f"-{secrets.token_hex(3)}"
 
     def set_queue(self, name, *, capability=None, guarantee=None, priority=0):
         spec = {
@@ -97,14 +100,15 @@ class Volcano:
         template = {"spec": {"restartPolicy": "Never", "containers": [container]}}
         task = {"name": "train", "replicas": 1, "minAvailable": 1, "template": template}
         spec = {"schedulerName": "volcano", "queue": "default", "minAvailable": 1, "tasks": [task]}
-        job = {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "metadata": {"name": name}}
-        self._send("POST", _JOBS, {**job, "spec": spec})
+        job = {"apiVersion": "batch.volcano.sh/v1alpha1", "kind": "Job", "spec": spec}
+        self._send("POST", _JOBS, {**job, "metadata": {"name": name + self._suffix}})
         wait_until(lambda: name in self.jobs())
 
     def jobs(self):
         """Return whether each job's pod has a node."""
         pods = self._send("GET", "/api/v1/namespaces/default/pods")["items"]
-        return {pod["metadata"]["labels"]["volcano.sh/job-name"]: "nodeName" in pod["spec"] for pod in pods}
+        names = (pod["metadata"]["labels"]["volcano.sh/job-name"].removesuffix(self._suffix) for pod in pods)
+        return {name: "nodeName" in pod["spec"] for name, pod in zip(names, pods, strict=True)}
 
     def delete_jobs(self):
         self._send("DELETE", _JOBS)
