@@ -39,6 +39,8 @@ class SmallScenario:
     scaled: tuple[int, ...] = ()
     blindly: bool = False
     """Whether users may merge a gate without checking what it asks them to confirm."""
+    all_vetoes: bool = True
+    """False if only a sample can tell the states apart by their vetoes, because they are too many."""
 
     @property
     def moves(self) -> list[Move]:
@@ -52,7 +54,8 @@ def explored(record_property: Callable[[str, object], None]) -> Search:
 
     def search(world: SmallScenario, most: int, *, spread: bool = False) -> Exploration:
         began = time.monotonic()
-        result = explore(world.begin(), world.moves, most, spread=spread)
+        all_vetoes = spread or world.all_vetoes
+        result = explore(world.begin(), world.moves, most, spread=spread, all_vetoes=all_vetoes)
         every = "every" if result.whole else "a sample of" if spread else "the first"
         summary = f"{every} {result.states} states, {result.steps} steps, {result.deepest} moves deep"
         record_property("explored", f"{summary} in {time.monotonic() - began:.0f} s")
@@ -76,12 +79,14 @@ def test_every_state_of_a_one_replica_rollout_and_rollback(explored: Search) -> 
 
 SMALL = {
     "three replicas, there and back, merged blindly": SmallScenario(serving("quick", 3), BACK, blindly=True),
-    "two replicas, three revisions": SmallScenario(serving("quick", 2)),
+    "two replicas, three revisions": SmallScenario(serving("quick", 2), all_vetoes=False),
     "one replica, scaled to none and two": SmallScenario(serving("quick", 1), BACK, (0, 2)),
-    "three replicas behind a route, three revisions": SmallScenario(serving("routed", 3)),
+    "three replicas behind a route, three revisions": SmallScenario(serving("routed", 3), all_vetoes=False),
     "a graph that moves as a whole, three revisions": SmallScenario(graph(WHOLE)),
-    "graphs beside each other, three revisions": SmallScenario(graph(QUICK)),
-    "objects beside each other, three revisions": SmallScenario(serving("parallel", 1, Kthena.V1_0)),
+    "graphs beside each other, three revisions": SmallScenario(graph(QUICK), all_vetoes=False),
+    "objects beside each other, three revisions": SmallScenario(
+        serving("parallel", 1, Kthena.V1_0), all_vetoes=False
+    ),
     "two objects of two, there and back": SmallScenario(serving("parallel", 2, Kthena.V1_0), BACK),
     "objects without room, there and back": SmallScenario(serving("no-room", 2, Kthena.V1_0), BACK),
 }

@@ -23,7 +23,7 @@ from gitops_rollout.simulate.source import SimulatedSource
 from gitops_rollout.simulate.world import World
 
 _SEQ = re.compile(r"'gitops-rollout.io/seq': '[0-9]+'")
-_STATES_BY_SEAL: dict[str, str] = {}
+_STATES_BY_SEAL: dict[str, tuple[str, str]] = {}
 Thing = TypeVar("Thing")
 Move = tuple[str, Callable[[Actors], str]]
 
@@ -78,16 +78,21 @@ def _once_per_git_state(move: Callable[[Actors], str]) -> Callable[[Actors], str
     return remembered
 
 
-def explore(source: SimulatedSource, moves: list[Move], most: int, *, spread: bool = False) -> Exploration:
+def explore(
+    source: SimulatedSource, moves: list[Move], most: int, *, spread: bool = False, all_vetoes: bool = True
+) -> Exploration:
     """Try every move in every state, until no new state appears or `most` states were seen.
 
     The search is breadth first, which finds the shortest way to a violation. With `spread` it prefers states
     whose published rollout state is rare so far, so that a sample also reaches the late steps of a rollout.
+
+    Each order of earlier aborts leaves other vetoes, which multiplies the states. Without `all_vetoes`, the
+    search goes on from only the first of the states that differ in nothing else.
     """
     simulation = prepare_simulation(source, Faults())
     for _ in simulation._calm():
         pass
-    result, seen = Exploration(states=1), {state_key(simulation.world)}
+    result, seen = Exploration(states=1), {state_key(simulation.world, all_vetoes=all_vetoes)}
     queue: list[tuple[int, int, World, tuple[str, ...]]] = [(0, 0, simulation.world, ())]
     alike: Counter[object] = Counter()
     while queue and result.states < most:
@@ -95,7 +100,7 @@ def explore(source: SimulatedSource, moves: list[Move], most: int, *, spread: bo
         for name, after in _neighbours(world, moves):
             result.steps += 1
             result.findings += [((*path, name), str(finding)) for finding in after.violations]
-            fingerprint = state_key(after)
+            fingerprint = state_key(after, all_vetoes=all_vetoes)
             if fingerprint not in seen and not after.violations:
                 seen.add(fingerprint)
                 result.states, result.deepest = result.states + 1, max(result.deepest, len(path) + 1)
@@ -154,7 +159,7 @@ def _copy_with_containers(thing: Thing) -> Thing:
     return other
 
 
-def state_key(world: World) -> tuple[object, ...]:
+def state_key(world: World, *, all_vetoes: bool = True) -> tuple[object, ...]:
     """Identify a state, ignoring counters that only grow."""
     head = world.snapshot.head
     ready = tuple((pod.graph, pod.place, pod.made_from, pod.ready) for pod in world.controller.pods)
@@ -175,7 +180,7 @@ def state_key(world: World) -> tuple[object, ...]:
     )
     return (
         str(world.source_state),
-        _describe_head(head) if head is not None else "",
+        _describe_head(head, all_vetoes=all_vetoes) if head is not None else "",
         ready,
         live,
         repr(remembered),
@@ -188,11 +193,13 @@ def state_key(world: World) -> tuple[object, ...]:
     )
 
 
-def _describe_head(head: PublishedCommit) -> tuple[str, bool]:
+def _describe_head(head: PublishedCommit, *, all_vetoes: bool = True) -> tuple[str, str, bool]:
     file = head.folder.file
     if file.seal not in _STATES_BY_SEAL:
-        _STATES_BY_SEAL[file.seal] = repr(_without_counters(file.state))
-    return _STATES_BY_SEAL[file.seal], head.has_merged_gate
+        state = _without_counters(file.state)
+        _STATES_BY_SEAL[file.seal] = repr(replace(state, vetoes=())), repr(state.vetoes)
+    rest, vetoes = _STATES_BY_SEAL[file.seal]
+    return rest, vetoes if all_vetoes else "", head.has_merged_gate
 
 
 def _without_counters(state: State) -> State:
