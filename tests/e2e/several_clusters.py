@@ -419,3 +419,4 @@ def test_an_upgrade_keeps_one_regions_abort_and_finishes_the_approved_rollout_of
         assert [{*staging.node.pods}, {*first.node.pods}] == untouched
         assert {*first.answers[answered:]} == {1}
         assert "Aborted; the source still has this revision" in fleet.command("status", "chat", "-p", FIRST)
+        assert fleet.command("gate", "list", "-p", FIRST, "-o", "json") == "[]"
