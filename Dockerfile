@@ -1,8 +1,8 @@
 # docker build -t gitops-rollout:0.6.0 .
 #
 # The base image is pinned by digest. To update it, use the digest that this command prints:
-#   docker buildx imagetools inspect python:3.11-slim-bookworm --format '{{.Manifest.Digest}}'
-ARG PYTHON_IMAGE=python:3.11.18-slim-bookworm@sha256:a83ba18aef0f865b1a4a611c2cf460fe446f2795673bbb9fe43be570439e3b39
+#   docker buildx imagetools inspect python:3.14-slim-bookworm --format '{{.Manifest.Digest}}'
+ARG PYTHON_IMAGE=python:3.14.8-slim-bookworm@sha256:48b13b003dda20b16f9442b8475aa05fe21bf6579a8c881db92ffb4d8fd20f83
 
 FROM ${PYTHON_IMAGE} AS build
 WORKDIR /src

@@ -1,6 +1,8 @@
 # Everything runs in virtual environments, which are built again when pyproject.toml or the pins change.
 
-PYTHON ?= $(shell command -v python3.11 || command -v python3)
+# The fuzzer, atheris, has no build for a newer Python yet. Everything else also runs on one.
+PYTHON_RELEASE := $(shell cat .python-version)
+PYTHON ?= $(shell command -v python$(PYTHON_RELEASE) || command -v python3)
 CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 # The number of test processes. Fast tests wait for git now and then, so one more than the cores keeps all busy.
 test: WORKERS ?= $(shell expr $(CORES) + 1)
@@ -22,9 +24,6 @@ INSTALLED := $(VENV)/.installed
 RUNTIME := $(VENV)-demo
 # The tools that lock, list and audit our dependencies have their own environment and pins.
 TOOLS := $(VENV)-tools
-# The ranking records branches with `sys.monitoring`, which needs a newer Python.
-RANK := $(VENV)-rank
-RANK_PYTHON ?= python3.14
 SECONDS := 60
 # With 1, `test-slow` runs every property test, and all simulations and matrices at their full size.
 LONG ?= 1
@@ -44,7 +43,7 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 .DEFAULT_GOAL := help
 .PHONY: help demo trial check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
 .PHONY: test-ci test-changed test-image test-release ci-rank
-.PHONY: test-vllm test-node test-upstream test-differential compare prometheus dynamo python browser base bench manifests schemas codes docs lock sbom audit fuzz clean
+.PHONY: test-vllm test-node test-upstream test-differential compare prometheus dynamo browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 .PHONY: apt-update check-tag dist image publish
 
 help:
@@ -58,7 +57,7 @@ help:
 	@echo "make test-slow    run all long tests; takes hours; options: TESTS=FOLDER, SHARD=2/8, LONG=0"
 	@echo "make test-release run the whole long suite: test-slow, test-image, test-oldest and the canary"
 	@echo "make test-image   build the image from the Dockerfile and run a pass in it; needs root"
-	@echo "make ci-rank      measure the tests, and choose the ranked ones of tests/ci.tsv again; needs Python 3.14"
+	@echo "make ci-rank      measure the tests, and choose the ranked ones of tests/ci.tsv again"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-differential compare our rendering with the real Flux and Argo CD; option: RECORD=1"
@@ -142,13 +141,13 @@ test-release: programs prometheus browser base
 	GITOPS_ROLLOUT_LONG=0 $(MAKE) test-oldest
 
 # A test that fails is not ranked. With TESTS, the listed tests outside those folders still compete.
-ci-rank: MEASURE = $(RANK)/bin/pytest -n $(WORKERS) --dist worksteal --measure=$(MEASUREMENTS) --reach
-ci-rank: $(RANK)/.installed
+ci-rank: MEASURE = $(BIN)/pytest -n $(WORKERS) --dist worksteal --measure=$(MEASUREMENTS) --reach
+ci-rank: $(INSTALLED)
 	@rm -rf $(MEASUREMENTS)
 	$(MEASURE) --fast
 	-$(MEASURE) -m "$(SLOW)" --ignore=tests/upstream $(TESTS)
 	$(if $(TESTS),$(MEASURE) --listed=tests/ci.tsv)
-	$(RANK)/bin/python -m tests.selection rank $(MEASUREMENTS)
+	$(BIN)/python -m tests.selection rank $(MEASUREMENTS)
 
 test-wheel:
 	.ci/newest-python
@@ -194,10 +193,6 @@ prometheus: $(INSTALLED)
 	$(BIN)/python -m tests.servers.victoria_metrics
 	$(BIN)/python -m tests.servers.chart_repositories
 
-python:
-	@test -x "$(PYTHON_HOME)/bin/python" || \
-		micromamba create --yes --quiet --prefix "$(PYTHON_HOME)" --override-channels --channel conda-forge python=3.11
-
 # A hosted runner's package lists are out of date, and `prometheus` updates them only as root.
 apt-update:
 	$(SUDO) apt-get update -qq
@@ -228,7 +223,7 @@ docs: codes
 	$(BIN)/python -m docs.generators.picture
 
 lock: $(TOOLS)/.installed
-	$(TOOLS)/bin/uv pip compile --quiet --python-version 3.11 --python-platform linux --generate-hashes --no-annotate \
+	$(TOOLS)/bin/uv pip compile --quiet --python-version $(PYTHON_RELEASE) --python-platform linux --generate-hashes --no-annotate \
 		--custom-compile-command "make lock" --constraint .ci/constraints.txt --extra image pyproject.toml --output-file .ci/image.lock
 
 # The list is made from installed packages, because a requirements file has no licences.
@@ -246,7 +241,7 @@ sbom: $(TOOLS)/.installed
 audit: $(TOOLS)/.installed
 	$(TOOLS)/bin/pip-audit --strict --require-hashes --disable-pip --requirement .ci/image.lock
 
-fuzz: $(INSTALLED) $(TOOLS)/.installed
+fuzz: $(INSTALLED) $(TOOLS)/fuzz
 	for target in documents specs quantities rollout-files webhooks forges routers variables templates generators; do \
 		PYTHONPATH=$(TOOLS)/fuzz $(BIN)/python -m tests.fuzz.run $$target $(TOOLS)/found/$$target $(SECONDS) || exit 1; \
 	done
@@ -270,21 +265,22 @@ publish: check-tag
 	.ci/publish $(IMAGE) $(VERSION)
 
 clean:
-	rm -rf $(VENV) $(RUNTIME) $(TOOLS) $(RANK) build dist demo .durations *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) $(RUNTIME) $(TOOLS) build dist demo .durations *.egg-info .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache
 	find gitops_rollout tests examples -type d -name __pycache__ -prune -exec rm -rf {} +
 
 # The stamp comes last, so that an installation that was cut short is done again.
-$(INSTALLED) $(RANK)/.installed: EXTRAS := [test]
-$(RANK)/.installed: override PYTHON = $(RANK_PYTHON)
-$(INSTALLED) $(RANK)/.installed $(RUNTIME)/.installed: pyproject.toml .ci/constraints.txt
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Python 3.11 or newer is needed: make PYTHON=python3.11")'
+$(INSTALLED): EXTRAS := [test]
+$(INSTALLED) $(RUNTIME)/.installed: pyproject.toml .ci/constraints.txt .python-version
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14) and "Python 3.14 or newer is needed: make PYTHON=python3.14")'
 	@echo "Installing into $(@D) ..."
 	@$(PYTHON) -m venv --clear $(@D)
 	@$(@D)/bin/python -m pip install --quiet --disable-pip-version-check --constraint .ci/constraints.txt --editable '.$(EXTRAS)'
 	@touch $@
 
-$(TOOLS)/.installed: .ci/tools.txt
+$(TOOLS)/.installed: .ci/tools.txt .python-version
 	$(PYTHON) -m venv --clear $(TOOLS)
 	$(TOOLS)/bin/python -m pip install --quiet --disable-pip-version-check --requirement .ci/tools.txt
-	$(TOOLS)/bin/python -m pip install --quiet --disable-pip-version-check --target $(TOOLS)/fuzz atheris==3.0.0
 	touch $@
+
+$(TOOLS)/fuzz: $(TOOLS)/.installed
+	$(TOOLS)/bin/python -m pip install --quiet --disable-pip-version-check --target $@ atheris==3.1.0

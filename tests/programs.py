@@ -65,6 +65,18 @@ def program(name: str) -> str:
     return path or missing(f"{name} is missing: run `make programs`, or put it on the PATH")
 
 
+def create_conda_prefix(prefix: Path, *arguments: str) -> None:
+    """Install packages of conda-forge into a new folder."""
+    options = ["--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
+    subprocess.run(["micromamba", "create", *options, "--prefix", prefix, *arguments], check=True)
+
+
+def create_engine_environment(folder: Path) -> None:
+    """Create a Python environment for a model server. Some of their packages have no build for our Python."""
+    shutil.rmtree(folder, ignore_errors=True)
+    create_conda_prefix(folder, "python=3.13", "pip")
+
+
 def install(name: str) -> None:
     """Install a program into the cache. It appears there only when it is complete."""
     folder = folder_of(name)
@@ -77,9 +89,8 @@ def install(name: str) -> None:
     folder.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder) as scratch:
         prefix = Path(scratch, "conda")
-        options = ["--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]
-        options += [] if name in _DYNAMICALLY_LINKED else ["--no-deps"]
-        subprocess.run(["micromamba", "create", *options, "--prefix", prefix, PACKAGES[name]], check=True)
+        options = [] if name in _DYNAMICALLY_LINKED else ["--no-deps"]
+        create_conda_prefix(prefix, PACKAGES[name], *options)
         if name in _DYNAMICALLY_LINKED:
             shutil.rmtree(folder / "conda", ignore_errors=True)
             prefix.rename(folder / "conda")

@@ -79,4 +79,3 @@ jobs:
           check-latest: true
       - run: make demo
       - run: make test
-      - run: make test-slow TESTS=tests/selection # the ranking's tests are skipped on Python 3.11

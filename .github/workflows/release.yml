@@ -36,7 +36,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       # The runner has Helm and Docker, so no third party's action runs with these permissions.
       - run: make dist image
       - run: make publish

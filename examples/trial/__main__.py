@@ -22,7 +22,7 @@ from examples.trial.cluster import Cluster, TrialError, Unanswered, describe_unr
 from examples.trial.service import Service, run_service
 
 HERE = Path(__file__).resolve().parent
-PYTHON_IMAGE = "python:3.13-slim"
+PYTHON_IMAGE = "python:3.15-slim"
 PROMETHEUS_IMAGE = "prom/prometheus:v3.5.0"
 FIRST_ARGUMENTS = "--version=v1, --mode=good"
 WAIT_SECONDS = 600
@@ -275,7 +275,7 @@ class Interruptions:
         self._is_allowed = False
         self._is_pending = False
 
-    def __enter__(self) -> "Interruptions":
+    def __enter__(self) -> Interruptions:
         numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
         self._handlers = {number: signal.signal(number, self._handle) for number in numbers}
         return self

@@ -10,7 +10,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
   - name: clients
-    image: python:3.13-slim
+    image: python:3.15-slim
     # The kubelet sets CHAT_SERVICE_HOST to the address of the Service `chat`.
     command: [python3, /trial/clients.py, $(CHAT_SERVICE_HOST), $(POD_IP)]
     env:

@@ -1,4 +1,4 @@
-"""NVIDIA's Dynamo packages in a cached virtual environment, and a tiny model for the mocker worker."""
+"""NVIDIA's Dynamo packages in a cached environment, and a tiny model for the mocker worker."""
 
 import hashlib
 import json
@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
-from tests.programs import cached
+from tests.programs import cached, create_engine_environment
 
 REQUIREMENTS = Path(__file__).with_name("dynamo-requirements.txt")
 PLANNER_REQUIREMENTS = Path(__file__).with_name("planner-requirements.txt")
@@ -27,7 +27,7 @@ def install(*, planner: bool = False) -> Path:
     venv = PLANNER_VENV if planner else VENV
     stamp, python = venv / ".installed", venv / "bin/python"
     if not (stamp.exists() and python.exists()):
-        subprocess.run([sys.executable, "-m", "venv", "--clear", venv], check=True)
+        create_engine_environment(venv)
         options = ["--quiet", "--disable-pip-version-check", "--only-binary=:all:", "--no-deps"]
         for file in (REQUIREMENTS, PLANNER_REQUIREMENTS) if planner else (REQUIREMENTS,):
             subprocess.run([python, "-m", "pip", "install", *options, "--requirement", file], check=True)

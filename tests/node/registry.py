@@ -121,6 +121,6 @@ def serve_registry(folder):
         base, engine = registry.add(BASE_LAYER), registry.add(folder / "engine.tar")
         registry.push("pause", {"Entrypoint": ["/bin/sleep", "infinity"]}, base)
         for name in ("engine", *registry.refusals):
-            registry.push(name, {"Entrypoint": ["/usr/bin/python3", "-u", "/engine.py"]}, base, engine)
+            registry.push(name, {"Entrypoint": ["/usr/local/bin/python3", "-u", "/engine.py"]}, base, engine)
         registry.push("gitops-rollout", json.loads(SERVICE_CONFIG.read_bytes()), registry.add(SERVICE_LAYER))
         yield registry

@@ -1,9 +1,8 @@
 """Build the Dockerfile without a container engine: each stage is a folder, and each RUN is a command in a
 chroot.
 
-Debian bookworm with its own Python 3.11 substitutes for the base image, which is the same system with a newer
-3.11. `make base` creates it with debootstrap, as root. This cannot verify that the base image's digest
-exists.
+Debian bookworm with conda-forge's Python substitutes for the base image. `make base` creates it with
+debootstrap and micromamba, as root. This cannot verify that the base image's digest exists.
 """
 
 import os
@@ -19,11 +18,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.programs import cached
+from tests.programs import cached, create_conda_prefix
 from tests.project.checkout import ROOT
 
 COMMAND = "make base"
-_PACKAGES = "ca-certificates,python3,python3-venv"
+PYTHON_RELEASE = (ROOT / ".python-version").read_text(encoding="ascii").strip()
 _BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 _MOUNTS = "mount --rbind /dev {0}/dev; mount -t proc proc {0}/proc"
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -38,7 +37,7 @@ def instructions() -> list[tuple[str, str]]:
 
 def base_folder() -> Path:
     """Return the folder that `make base` fills."""
-    return cached("bookworm")
+    return cached(f"bookworm-python-{PYTHON_RELEASE}")
 
 
 @dataclass
@@ -169,9 +168,14 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=base_folder().parent) as folder:
         staging = Path(folder) / "new"
         subprocess.run(
-            ["debootstrap", "--variant=minbase", f"--include={_PACKAGES}", "bookworm", staging], check=True
+            ["debootstrap", "--variant=minbase", "--include=ca-certificates", "bookworm", staging], check=True
         )
-        (staging / "usr/local/bin/python").symlink_to("/usr/bin/python3")
+        # In /usr/local, the libraries that come with Python would hide Debian's.
+        create_conda_prefix(
+            staging / "opt/python", f"python={PYTHON_RELEASE}", "--relocate-prefix=/opt/python"
+        )
+        for name in ("python", "python3"):
+            (staging / "usr/local/bin" / name).symlink_to("/opt/python/bin/python")
         staging.rename(base_folder())
     print(base_folder())
 

@@ -1,6 +1,6 @@
 """Statuses of workloads, pools and routes, each with the health that a sync tool must report."""
 
-from typing import Any, TypeAlias
+from typing import Any
 
 
 def serving_status(updated: int, condition: str = "Available", generation: int = 3) -> dict[str, Any]:
@@ -122,7 +122,7 @@ POOLS: dict[str, tuple[dict[str, Any] | None, str]] = {
     ),
 }
 
-Parents: TypeAlias = list[dict[str, Any]] | None
+type Parents = list[dict[str, Any]] | None
 ONE, TWO = [gateway()], [gateway(), gateway("internal")]
 MESH = {"group": "", "kind": "Service", "name": "public"}
 DROPPED = condition("PartiallyInvalid")

@@ -6,7 +6,7 @@ from fnmatch import fnmatch
 
 from gitops_rollout import __version__
 from tests.project.checkout import ROOT, build_kustomization
-from tests.project.dockerfile import instructions
+from tests.project.dockerfile import PYTHON_RELEASE, instructions
 
 INSTRUCTIONS = instructions()
 IGNORED = (ROOT / ".dockerignore").read_text(encoding="utf-8").splitlines()
@@ -42,7 +42,9 @@ def test_development_files_are_not_copied() -> None:
 
 def test_both_stages_use_one_base_image_pinned_by_digest() -> None:
     (base,) = arguments("ARG")
-    assert re.fullmatch(r"PYTHON_IMAGE=python:3\.11\.\d+-slim-bookworm@sha256:[0-9a-f]{64}", base)
+    assert re.fullmatch(
+        rf"PYTHON_IMAGE=python:{PYTHON_RELEASE}\.\d+-slim-bookworm@sha256:[0-9a-f]{{64}}", base
+    )
     assert arguments("FROM") == ["${PYTHON_IMAGE} AS build", "${PYTHON_IMAGE}"]
 
 

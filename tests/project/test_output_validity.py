@@ -7,7 +7,7 @@ from copy import deepcopy
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import jsonschema
 import pytest
@@ -24,7 +24,7 @@ from tests.traffic.gateway_api.objects import CHECKS, CRDS
 
 pytestmark = pytest.mark.slow
 
-Objects: TypeAlias = dict[tuple[str, str, str], Any]
+type Objects = dict[tuple[str, str, str], Any]
 """Objects by kind, namespace and name."""
 PARTS: dict[tuple[tuple[Path, bytes], ...], Objects] = {}
 

@@ -36,7 +36,7 @@ def image_dependencies() -> set[str]:
     """Return the image's transitive dependencies, according to the metadata of the installed packages."""
     project = PROJECT["project"]
     pending = [*project["dependencies"]]
-    # The build backend has no dependencies, and is not installed here from Python 3.12 on.
+    # The build backend has no dependencies, and is not installed here.
     names = {Requirement(line).name for line in project["optional-dependencies"]["image"]}
     while pending:
         requirement = Requirement(pending.pop())
@@ -75,7 +75,7 @@ def test_the_lock_has_the_versions_that_are_tested() -> None:
 
 
 def test_every_licence_allows_redistribution() -> None:
-    # The Dockerfile removes setuptools again. The one here comes with Python, and may state no licence.
+    # The Dockerfile removes setuptools again.
     shipped = [name for name, _, _ in LOCK if name != "setuptools"]
     assert {name: licence(name) for name in shipped if not LICENCES.search(licence(name))} == {}
     # Confirm that the pattern can reject a licence.

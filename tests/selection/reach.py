@@ -1,4 +1,4 @@
-"""Report the lines and branches of the package that a process executes. Needs Python 3.14.
+"""Report the lines and branches of the package that a process executes.
 
 coverage.py can tell tests apart only with its tracing core, which slows them down several times and so
 distorts their CPU time. With `sys.monitoring`, each line and branch costs one call for each test.

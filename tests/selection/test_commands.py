@@ -120,7 +120,6 @@ def test_updating_changes_the_seconds_of_the_tests_that_passed(run, tmp_path):
     assert [entry.seconds == 500 for entry in read_entries(tmp_path / "list")] == [False, True]
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="recording branches needs Python 3.14")
 def test_reach_is_recorded_for_each_test_and_its_commands_and_ranked(run, tmp_path):
     assert run("pytest", "-n2", "--measure=records", "--reach").returncode == 0
     files = {

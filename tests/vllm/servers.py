@@ -4,7 +4,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
@@ -13,7 +12,7 @@ from pathlib import Path
 
 import requests
 
-from tests.programs import cached
+from tests.programs import cached, create_engine_environment
 from tests.project.checkout import ROOT
 
 VERSION = "0.33.0"
@@ -30,7 +29,7 @@ def install():
     if (VENV / ".installed").exists() and PYTHON.exists():
         return
     print(f"Installing vLLM into {VENV} ...", flush=True)
-    subprocess.run([sys.executable, "-m", "venv", VENV], check=True)
+    create_engine_environment(VENV)
     options = ["--quiet", "--disable-pip-version-check", "--only-binary=:all:", "--no-compile"]
     subprocess.run([PYTHON, "-m", "pip", "install", *options, f"vllm=={VERSION}"], check=True)
     subprocess.run([PYTHON, "-m", "tests.vllm.plugin.models", VENV / "models"], cwd=ROOT, check=True)

@@ -30,7 +30,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - name: Install gitops-rollout
         env: # A fork's pull request gets no variables. If you have forks, write both values here.
           TOOL_URL: ${{ vars.ROLLOUT_TOOL_URL }}

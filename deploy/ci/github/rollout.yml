@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - name: Install gitops-rollout
         env:
           TOOL_URL: ${{ vars.ROLLOUT_TOOL_URL }}

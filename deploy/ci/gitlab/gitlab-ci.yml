@@ -1,6 +1,6 @@
 # Copy it to .gitlab-ci.yml in the project of your specs, and add a pipeline schedule for the default branch.
 default:
-  image: python:3.11
+  image: python:3.15
   before_script:
     - tool=$(mktemp -d)
     - git clone --quiet "$ROLLOUT_TOOL_URL" "$tool"

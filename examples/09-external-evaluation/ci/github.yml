@@ -27,7 +27,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - name: Evaluate the candidate
         env:
           FORGE_TOKEN: ${{ github.token }}

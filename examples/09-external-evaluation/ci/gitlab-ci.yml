@@ -14,7 +14,7 @@ rollout-evaluation:
   rules:
     - if: $CI_PIPELINE_SOURCE == "trigger" && $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
   # The runner must be able to reach the gateway.
-  image: python:3.11
+  image: python:3.15
   resource_group: rollout-evaluation
   timeout: 30m
   script:

@@ -17,7 +17,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: engine
-        image: python:3.13-slim
+        image: python:3.15-slim
         # The file's name tells the checks to read vLLM's metrics.
         command: [python3, /trial/vllm_stand_in.py, --host=$(POD_IP), --ttft=0.15, --itl=0.03]
         args: [--version=v1, --mode=good]

@@ -2,10 +2,9 @@
 
 import os
 import runpy
-import sys
 from pathlib import Path
 
-if sys.version_info >= (3, 14) and (path := os.environ.get("GITOPS_ROLLOUT_REACH")):
+if path := os.environ.get("GITOPS_ROLLOUT_REACH"):
     # Each point is written at once, because a command may be killed or end without cleaning up.
     log = os.open(path, os.O_WRONLY | os.O_APPEND)
     watch = runpy.run_path(str(Path(__file__).parents[1] / "reach.py"))["watch"]
