@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Protocol, TypeAlias, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.pull_request import (
@@ -68,7 +68,7 @@ class StoredBlob:
     oid: str
 
 
-Content: TypeAlias = bytes | StoredBlob
+Content = bytes | StoredBlob
 
 
 @dataclass(frozen=True, slots=True)

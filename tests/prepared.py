@@ -4,10 +4,7 @@ from collections.abc import Callable
 from copy import deepcopy
 from functools import wraps
 from pathlib import Path
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
-
-_Arguments = ParamSpec("_Arguments")
-_Built = TypeVar("_Built")
+from typing import Concatenate, Protocol
 
 
 class Repositories(Protocol):
@@ -18,15 +15,12 @@ class Repositories(Protocol):
     def settle(self) -> object: ...
 
 
-_Owner = TypeVar("_Owner", bound=Repositories)
-
-
-def built_once(build: Callable[_Arguments, _Built]) -> Callable[_Arguments, _Built]:
+def built_once[**Arguments, Built](build: Callable[Arguments, Built]) -> Callable[Arguments, Built]:
     """Build a value in memory once for equal arguments. Not for tests that patch the planner."""
-    built: dict[str, _Built] = {}
+    built: dict[str, Built] = {}
 
     @wraps(build)
-    def copy(*values: _Arguments.args, **named: _Arguments.kwargs) -> _Built:
+    def copy(*values: Arguments.args, **named: Arguments.kwargs) -> Built:
         key = repr((values, named))
         if key not in built:
             built[key] = deepcopy(build(*values, **named))
@@ -35,9 +29,9 @@ def built_once(build: Callable[_Arguments, _Built]) -> Callable[_Arguments, _Bui
     return copy
 
 
-def committed_once(
-    play: Callable[Concatenate[_Owner, _Arguments], None],
-) -> Callable[Concatenate[_Owner, _Arguments], None]:
+def committed_once[Owner: Repositories, **Arguments](
+    play: Callable[Concatenate[Owner, Arguments], None],
+) -> Callable[Concatenate[Owner, Arguments], None]:
     """Run a setup once for equal settings, repositories and arguments; later callers get its commits.
 
     `play` may change only the two repositories, and must end settled. A real pass then fills the caller's
@@ -45,7 +39,7 @@ def committed_once(
     """
     results: dict[str, dict[Path, bytes]] = {}
 
-    def replay(owner: _Owner, /, *values: _Arguments.args, **named: _Arguments.kwargs) -> None:
+    def replay(owner: Owner, /, *values: Arguments.args, **named: Arguments.kwargs) -> None:
         folder, before = owner.source.parent, _files(owner)
         key = repr((owner, values, named, before)).replace(str(folder), "")
         if key not in results:

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Mapping
 from itertools import groupby
 from pathlib import Path
 from string import Template
-from typing import TypeVar
 
 from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
 from tests.rollout.support.walks import (
@@ -33,8 +32,6 @@ from tests.rollout.support.walks import (
     router_only_graph,
     router_policy_graphs,
 )
-
-_Key = TypeVar("_Key")
 
 TEMPLATE = Path(__file__).with_name("planner.md.in")
 PAGE = Path(__file__).parents[1] / "internals/planner.md"
@@ -164,8 +161,8 @@ def conditions_list(walks: Mapping[str, Walk]) -> str:
     return "\n".join(f"- `{name}`: {_words(reasons[name])}" for name in own)
 
 
-def _joined(many: Iterable[Mapping[_Key, set[str]]]) -> dict[_Key, set[str]]:
-    merged: dict[_Key, set[str]] = {}
+def _joined[Key](many: Iterable[Mapping[Key, set[str]]]) -> dict[Key, set[str]]:
+    merged: dict[Key, set[str]] = {}
     for by_key in many:
         for key, words in by_key.items():
             merged[key] = merged.get(key, set()) | words

@@ -25,7 +25,7 @@ def ask(host: str, port: int = 8000) -> str:
             answer = json.load(connection.getresponse())
         is_right = "Paris" in answer["choices"][0]["message"]["content"]
         return str(answer["system_fingerprint"]) if is_right else "wrong"
-    except (OSError, HTTPException, ValueError, LookupError):
+    except OSError, HTTPException, ValueError, LookupError:
         return "failed"
 
 

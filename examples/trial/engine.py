@@ -170,7 +170,7 @@ class _Handler(BaseHTTPRequestHandler):
             request = json.loads(raw)
             prompt = str(request["messages"][-1]["content"])
             limit = max(1, int(request.get("max_tokens") or 256))
-        except (ValueError, LookupError, TypeError):
+        except ValueError, LookupError, TypeError:
             return self._refuse(400, "The body is not a chat request.")
         if request.get("model", options.model) != options.model:
             return self._refuse(404, "The model does not exist.")

@@ -25,7 +25,7 @@ class Service:
 
     folder: Path
     port: int
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
 
     def commit(self, specs: dict[str, str], message: str) -> None:
         """Commit files to the source, as a team would."""
@@ -39,7 +39,7 @@ class Service:
         try:
             connection.request("GET", "/api/v1/rollouts")
             return json.load(connection.getresponse())["rollouts"][0]
-        except (OSError, HTTPException, ValueError, LookupError):
+        except OSError, HTTPException, ValueError, LookupError:
             raise Unanswered("gitops-rollout does not list the workload.") from None
         finally:
             connection.close()

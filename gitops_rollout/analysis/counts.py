@@ -87,7 +87,7 @@ class Counts:
         return list(map(mul, counts, self.tokens_per_step)) if self.tokens_per_step else counts
 
     @property
-    def steps(self) -> "Counts":
+    def steps(self) -> Counts:
         """Return the latencies as the engine observed them, not divided by the tokens of a step."""
         return replace(self, tokens_per_step=())
 

@@ -18,9 +18,10 @@ requests' prompts.
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cached_property
 from math import inf
 from statistics import StatisticsError, linear_regression
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.work import BLOCK_SECONDS, Work, WorkLog, add_up, divide
@@ -42,21 +43,6 @@ _SAMPLE_SECONDS = 30
 """The line is fitted to spans of this length, between which the load differs more than between blocks."""
 _MARGIN = 1.15
 """The candidate's load is overstated by this factor: near saturation, a small error has a large effect."""
-_Value = TypeVar("_Value")
-
-
-class _CachedWithoutLock(Generic[_Value]):
-    """Like `cached_property`, whose lock under Python 3.11 makes all instances wait for one's query."""
-
-    def __init__(self, compute: Callable[[Any], _Value]) -> None:
-        self._compute = compute
-
-    def __get__(self, instance: object, owner: type) -> _Value:
-        if instance is None:
-            return self  # type: ignore[return-value]
-        value = self._compute(instance)
-        vars(instance)[self._compute.__name__] = value
-        return value
 
 
 class Expectation(NamedTuple):
@@ -80,7 +66,7 @@ class EqualWork:
     read_earlier: Callable[[], WorkLog | None]
     """Reads stable's work before the step, unless `stable` is that already."""
 
-    @_CachedWithoutLock
+    @cached_property
     def lowest_hit_rate(self) -> float:
         """Return the lowest cache hit rate that the split of the traffic explains.
 
@@ -96,7 +82,7 @@ class EqualWork:
         """Return the candidate's work per pod, as a multiple of stable's."""
         return self.compare_load(self.candidate.whole, self.stable.whole)
 
-    @_CachedWithoutLock
+    @cached_property
     def candidate_works_more(self) -> bool:
         """Return whether it has more work overall, or had more in some block to which this latency reacts."""
         own, stable = self.candidate, self.stable.whole
@@ -115,7 +101,7 @@ class EqualWork:
         queue = self.candidate.between(*latest).queue
         return queue > OVERLOAD * LONG_QUEUE and queue > OVERLOAD * self._busiest.queue
 
-    @_CachedWithoutLock
+    @cached_property
     def expectations(self) -> list[Expectation]:
         """Return the latency to expect of the candidate in each block."""
         explain = self._first_token_factor if self.preset is Preset.TTFT else self._inter_token_factor
@@ -158,13 +144,13 @@ class EqualWork:
         speed_left = 1 - self._speed_lost_per_load * added_load * stable.mean_latency
         return 1 / speed_left if speed_left > 0 else inf
 
-    @_CachedWithoutLock
+    @cached_property
     def _busiest(self) -> Work:
         """Return stable's work in the blocks with its highest load."""
         blocks = sorted(self._stable_spans(BLOCK_SECONDS), key=lambda block: -block.load)
         return add_up(blocks[:_BUSIEST_BLOCKS]) if blocks else self.stable.whole
 
-    @_CachedWithoutLock
+    @cached_property
     def _speed_lost_per_load(self) -> float:
         """Return the tokens per second that each of stable's streams loses with one more unit of load."""
         spans = self._stable_spans(_SAMPLE_SECONDS)

@@ -137,7 +137,7 @@ def judge_lost_requests(
             yield Finding(Answer.UNKNOWN, f"{described}; {FEW_REQUESTS_REMARK}", is_measuring=True)
 
 
-def _await_long_requests(backlog: "_Backlog | None", grid: TimeGrid, rules: Rules) -> Iterator[Finding]:
+def _await_long_requests(backlog: _Backlog | None, grid: TimeGrid, rules: Rules) -> Iterator[Finding]:
     """Keep a soak from ending before the longer requests have, which may be the ones that fail."""
     if rules.may_be_clear and backlog and grid.slice_count < _SLOWER * backlog.duration:
         yield Finding(Answer.YES, "its longer requests have yet to end", is_clear=False)
@@ -205,7 +205,7 @@ class _Backlog:
     """The slices for which the candidate's requests waited for those first tokens."""
 
     @classmethod
-    def of(cls, candidate: Counts, step: int, stable: Counts | None, stable_step: int) -> "_Backlog | None":
+    def of(cls, candidate: Counts, step: int, stable: Counts | None, stable_step: int) -> _Backlog | None:
         duration = stable.slices_per_request if stable else None
         in_flight = candidate.growth_of(CounterRole.IN_FLIGHT)
         if duration is None or not any(in_flight):

@@ -77,7 +77,7 @@ class StepChecks:
     """The seconds after which an undecided check times out; None if it never does."""
     pods: OwnPods = field(default_factory=dict)
 
-    def at(self, now: datetime) -> "StepChecks":
+    def at(self, now: datetime) -> StepChecks:
         return replace(self, soak=replace(self.soak, now=int(now.timestamp())))
 
 

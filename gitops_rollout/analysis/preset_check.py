@@ -140,7 +140,7 @@ class _Evaluation:
     grid: TimeGrid
     rules: Rules
     _counts: dict[tuple[bool, TimeGrid], Counts] = field(default_factory=dict)
-    """The results of `_read`. In Python 3.11, a `cached_property` would make all checks share one lock."""
+    """The results of `_read`."""
 
     def run(self) -> Finding:
         findings = [*self._judge_outage()]

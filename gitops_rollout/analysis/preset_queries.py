@@ -61,7 +61,7 @@ class TimeGrid:
     slice_count: int
 
     @classmethod
-    def between(cls, start: int, end: int, step: int) -> "TimeGrid":
+    def between(cls, start: int, end: int, step: int) -> TimeGrid:
         """Return the slices within a span, doubling the step until there are few enough."""
         while end - start > step * _MAX_SLICES:
             step *= 2

@@ -49,7 +49,7 @@ class _Generation:
     def per_token(self, role: CounterRole) -> float:
         return sum(self.counts.growth_of(role)) / sum(self.counts.growth_of(CounterRole.ANSWER_TOKENS))
 
-    def extra_work(self, stable: "_Generation") -> float:
+    def extra_work(self, stable: _Generation) -> float:
         """Return how much a greater load per pod has enlarged the batches, as slowness alone also would."""
         pods, stable_pods = (side.per_token(CounterRole.PODS) * side.grid.step for side in (self, stable))
         steps, stable_steps = (side.per_token(CounterRole.STEPS) for side in (self, stable))

@@ -45,7 +45,7 @@ class ConfigMapContent:
         parts = {"data": self.data, "binaryData": self.binary_data}
         return {name: {**values} for name, values in parts.items() if values}
 
-    def only(self, keys: ReadableKeys) -> "ConfigMapContent":
+    def only(self, keys: ReadableKeys) -> ConfigMapContent:
         """Return the content that pods see if they can read only these keys."""
         if keys is None:
             return self

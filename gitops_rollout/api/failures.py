@@ -43,7 +43,7 @@ class Failure:
     """When it was first seen (RFC 3339); empty if that is not known."""
 
     @classmethod
-    def from_error(cls, error: RolloutError, component: Component = Component.PASS) -> "Failure":
+    def from_error(cls, error: RolloutError, component: Component = Component.PASS) -> Failure:
         """Describe an error that ended a pass, or the part of it that `component` names."""
         return cls(component, Problem(code=error.reason, message=str(error)))
 

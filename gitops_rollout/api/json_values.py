@@ -5,12 +5,11 @@ callers can read nested fields without checking each level.
 """
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from pydantic import JsonValue
 
-Json: TypeAlias = JsonValue
-Object: TypeAlias = dict[str, JsonValue]
+Json = JsonValue
+Object = dict[str, JsonValue]
 _MAX_DIGITS = 18
 """This many digits always fit into the 64-bit integers that other programs use."""
 

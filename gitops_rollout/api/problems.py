@@ -20,11 +20,11 @@ class Problem:
     code: str = ""
     message: str = ""
 
-    def within(self, file: str, document: int) -> "Problem":
+    def within(self, file: str, document: int) -> Problem:
         """Return a copy that is located in the given file and document."""
         return replace(self, file=file, document=document)
 
-    def under(self, path: str) -> "Problem":
+    def under(self, path: str) -> Problem:
         """Return a copy whose path is prefixed with the `path` of the enclosing field."""
         separator = "" if not self.path or self.path.startswith("[") else "."
         return replace(self, path=f"{path}{separator}{self.path}")

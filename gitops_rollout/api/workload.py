@@ -7,7 +7,6 @@ without restarting anything.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from gitops_rollout.api.config_maps import ConfigMapVersion
 from gitops_rollout.api.json_values import Object
@@ -16,9 +15,9 @@ from gitops_rollout.api.problems import Problem
 # A number for each component that rolls on its own: its replica count, or its partition (as in a StatefulSet,
 # the replicas numbered below it keep the old revision). A ModelServing that rolls by whole groups has the
 # single component WHOLE; one that rolls by roles has one per role.
-Thresholds: TypeAlias = Mapping[str, int]
+type Thresholds = Mapping[str, int]
 WHOLE = "*"
-DeviceClaims: TypeAlias = Mapping[tuple[str, str], int]
+type DeviceClaims = Mapping[tuple[str, str], int]
 """The accelerators of each ResourceClaim and ResourceClaimTemplate of one namespace, by kind and name."""
 
 

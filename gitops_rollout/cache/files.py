@@ -7,30 +7,29 @@ from dataclasses import asdict, dataclass, is_dataclass
 from datetime import datetime
 from functools import cache
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from pydantic import TypeAdapter
 
-_Content = TypeVar("_Content")
 _adapter: Callable[..., TypeAdapter[Any]] = cache(TypeAdapter)
 
 
 @dataclass(frozen=True)
-class CacheFile(Generic[_Content]):
+class CacheFile[Content]:
     """A JSON file that is safe to lose. Neither reading nor writing it fails a pass."""
 
     path: Path
-    shape: type[_Content]
+    shape: type[Content]
     """A `dict` type or a dataclass. A new field needs a default, so that older files still load."""
 
-    def load(self) -> _Content | None:
+    def load(self) -> Content | None:
         """Return the content, or None if the file is missing, damaged or of another shape."""
-        adapter: TypeAdapter[_Content] = _adapter(self.shape)
+        adapter: TypeAdapter[Content] = _adapter(self.shape)
         with suppress(OSError, ValueError, RecursionError):
             return adapter.validate_python(json.loads(self.path.read_bytes()))
         return None
 
-    def save(self, content: _Content | None) -> bool:
+    def save(self, content: Content | None) -> bool:
         """Replace the file, or remove it if `content` is None. Return whether that worked."""
         with suppress(OSError):
             if content is None:

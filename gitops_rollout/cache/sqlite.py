@@ -62,7 +62,7 @@ def _open_database(path: Path, *, durable: bool) -> sqlite3.Connection:
             if location == path:
                 path.parent.mkdir(parents=True, exist_ok=True)
             return _connect(location, durable=durable)
-        except (sqlite3.Error, OSError):
+        except sqlite3.Error, OSError:
             _remove(path)
     raise AssertionError("a database in memory can always be opened")
 

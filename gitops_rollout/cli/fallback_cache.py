@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypeVar
 
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.selected import SelectedPipeline
@@ -21,7 +20,6 @@ from gitops_rollout.pipeline.borrowed_cache import borrow_cache
 from gitops_rollout.pipeline.connections import pipeline_cache_folder
 from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
 
-_Result = TypeVar("_Result")
 LOCK_SECONDS = 3.0
 """How long a command waits for another process to release the cache."""
 SPARE_FOLDERS = ("/var/tmp", "/dev/shm")  # noqa: S108  # only parents of private folders
@@ -40,7 +38,7 @@ class FallbackCache:
     plans: bool = True
     """False for actions that only read Git."""
 
-    def run(self, action: Callable[[PipelineRunner], _Result], *, repeatable: bool = True) -> _Result:
+    def run[Result](self, action: Callable[[PipelineRunner], Result], *, repeatable: bool = True) -> Result:
         """Run `action` with the first cache that works; raises the configured cache's error if none does.
 
         An action that is not `repeatable` is not started again once it has begun.

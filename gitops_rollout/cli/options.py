@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from enum import StrEnum
 from os.path import expanduser
 from pathlib import Path
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 import typer
 
@@ -154,7 +154,6 @@ DynamoVersionOption = Annotated[
 
 
 ANSWER_TIMEOUT = "2m"
-_Choice = TypeVar("_Choice", bound=StrEnum)
 
 
 class OutputFormat(StrEnum):
@@ -164,10 +163,10 @@ class OutputFormat(StrEnum):
     JSON = "json"
 
 
-def enum_parser(choices: type[_Choice]) -> Callable[[str], _Choice]:
+def enum_parser[Choice: StrEnum](choices: type[Choice]) -> Callable[[str], Choice]:
     """Return a Typer parser for an enum. Its error message lists all valid values."""
 
-    def read(word: str) -> _Choice:
+    def read(word: str) -> Choice:
         try:
             return parse_choice(word, choices)
         except ValueError as error:

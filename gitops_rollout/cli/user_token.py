@@ -8,7 +8,6 @@ import os
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.settings.settings import (
@@ -23,7 +22,6 @@ from gitops_rollout.cli.printing.console import show_warning
 from gitops_rollout.errors import BadSettings
 
 USER_TOKEN = "GITOPS_ROLLOUT_USER_TOKEN"  # noqa: S105  # the name of a variable
-_Side = TypeVar("_Side", SourceSettings, OutputSettings)
 """The settings of either repository."""
 
 
@@ -72,7 +70,7 @@ def _with_token(pipeline: Pipeline, host: str, token: Secret) -> Pipeline:
         # Without the service's SSH key, Git uses the user's agent and known hosts.
         return configured if configured is not None and _path_if_exists(configured.ssh_key_file) else None
 
-    def signed_in(side: _Side) -> _Side:
+    def signed_in[Side: (SourceSettings, OutputSettings)](side: Side) -> Side:
         return replace(
             side, credentials=credentials(side.url, side.credentials), ca_file=_path_if_exists(side.ca_file)
         )

@@ -28,7 +28,7 @@ class WorkloadName:
     namespace: str = ""
 
     @classmethod
-    def parse(cls, reference: str, namespace: str | None) -> "WorkloadName":
+    def parse(cls, reference: str, namespace: str | None) -> WorkloadName:
         """Parse the workload argument and `-n`. Raises BadSettings if the argument is malformed."""
         match = _REFERENCE.fullmatch(reference)
         # kubectl prints the kind with its API group: modelserving.workload.serving.volcano.sh/chat.

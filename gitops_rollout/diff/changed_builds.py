@@ -10,7 +10,6 @@ import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from gitops_rollout.diff.locations import Location
 from gitops_rollout.diff.read_side import SideReader
@@ -24,7 +23,6 @@ _FEW_BUILDS = 8
 """Up to this many unchanged builds take little time, and are built for a complete list of workloads."""
 _WORD = re.compile(rb"[A-Za-z0-9]+(?:[-.][0-9][A-Za-z0-9]*)*")
 """Splits `prod-chat-8b-engine` into `prod`, `chat-8b` and `engine`: a bare number would match most files."""
-_Key = TypeVar("_Key", bound=Hashable)
 
 
 def read_changed(reader: SideReader, old: Location, new: Location) -> tuple[Side, Side, frozenset[str]]:
@@ -135,7 +133,7 @@ def _changed_names(before: Side, after: Side) -> set[tuple[str, str]]:
     return differing
 
 
-def _differing(old: Mapping[_Key, object], new: Mapping[_Key, object]) -> set[_Key]:
+def _differing[Key: Hashable](old: Mapping[Key, object], new: Mapping[Key, object]) -> set[Key]:
     return {key for key in old.keys() | new.keys() if old.get(key) != new.get(key)}
 
 

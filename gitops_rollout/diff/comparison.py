@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.problems import Problem
@@ -22,8 +21,6 @@ from gitops_rollout.diff.workloads import (
 )
 from gitops_rollout.source.kustomize.dropped import find_dropped
 from gitops_rollout.source.parsed_source import Source
-
-_Change = TypeVar("_Change", WorkloadComparison, ObjectChange)
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,9 +86,9 @@ def join_pipelines(results: Mapping[str, Comparison]) -> Comparison:
     )
 
 
-def _drop_repeats(changes: Sequence[_Change]) -> list[_Change]:
+def _drop_repeats[Change: (WorkloadComparison, ObjectChange)](changes: Sequence[Change]) -> list[Change]:
     """Keep the first of equal changes. They are not hashable, so only those with one key are compared."""
-    seen: dict[object, list[_Change]] = {}
+    seen: dict[object, list[Change]] = {}
     kept = []
     for change in changes:
         same_key = seen.setdefault(change.key, [])

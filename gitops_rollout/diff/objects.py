@@ -262,11 +262,11 @@ class _MaskedValue:
     compared: Json = None
     shown: Json = None
 
-    def members(self) -> dict[str, "_MaskedValue"]:
+    def members(self) -> dict[str, _MaskedValue]:
         shown = mapping(self.shown)
         return {key: _MaskedValue(member, shown.get(key)) for key, member in mapping(self.compared).items()}
 
-    def elements(self) -> list["_MaskedValue"]:
+    def elements(self) -> list[_MaskedValue]:
         return [
             _MaskedValue(*pair) for pair in zip(sequence(self.compared), sequence(self.shown), strict=False)
         ]

@@ -6,7 +6,7 @@ The same name may occur in several environments, so objects are compared within 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from gitops_rollout.api.config_maps import GENERATOR_SUFFIX
 from gitops_rollout.api.impact import Verdict
@@ -72,7 +72,7 @@ class SiteChanges:
     unknown: list[Problem] = field(default_factory=list)
 
 
-_Pair: TypeAlias = tuple[_Placed | None, _Placed | None]
+type _Pair = tuple[_Placed | None, _Placed | None]
 
 
 def compare_sites(

@@ -78,7 +78,7 @@ class Side:
     """RolloutPolicies from other paths that are checked together with this one, by name."""
     default_policy: str | None = None
     """The policy of workloads that name none."""
-    shared_policy_sides: Mapping[str, "Side"] = field(default_factory=dict)
+    shared_policy_sides: Mapping[str, Side] = field(default_factory=dict)
     """The side that holds each shared policy, by its name."""
     origin: str = ""
     """The folder of the repository that `prefix` stands for."""
@@ -144,7 +144,7 @@ class Side:
     def pod_selectors(self) -> Sequence[PodSelector]:
         return tuple(read_source_selectors(self.source))
 
-    def stranded_warnings(self, key: WorkloadKey, earlier: "Side") -> Iterator[Problem]:
+    def stranded_warnings(self, key: WorkloadKey, earlier: Side) -> Iterator[Problem]:
         """Warn of the objects that a rollout from `earlier` to this side would strand, or that bypass it."""
         policy = self.policy(key).policy
         fields = self._forecast_edits(earlier).find(key, policy) if earlier is not self else []
@@ -159,14 +159,14 @@ class Side:
             if warning.code != SELECTS_NEW_PODS_ONLY or (warning.file, warning.document) not in places:
                 yield warning
 
-    def _forecast_edits(self, earlier: "Side") -> EditForecast:
+    def _forecast_edits(self, earlier: Side) -> EditForecast:
         return self._edit_forecasts.setdefault(id(earlier.source), EditForecast(earlier.source, self.source))
 
     @cached_property
     def _edit_forecasts(self) -> dict[int, EditForecast]:
         return {}
 
-    def _selector_warnings(self, key: WorkloadKey, policy: Policy, earlier: "Side") -> Iterator[Problem]:
+    def _selector_warnings(self, key: WorkloadKey, policy: Policy, earlier: Side) -> Iterator[Problem]:
         renames = is_parallel(policy.strategy) and policy.strategy is not Strategy.RECREATE
         if renames:
             yield from find_targeting(self.source, key).values()
@@ -244,7 +244,7 @@ class Side:
         visible = {**self.shared_policies, **policies.rollout_policies}
         return replace(self.source, policies=replace(policies, rollout_policies=visible))
 
-    def holder_of(self, file: str) -> "Side":
+    def holder_of(self, file: str) -> Side:
         """Return the side that a file belongs to: another one if it holds a shared policy."""
         local = self.source.policies.rollout_policies
         names = (

@@ -23,7 +23,7 @@ class _CountingResolver:
     nodes_left = 0
     """The remaining node budget. Nodes take about a hundred times the memory of their text."""
 
-    def resolve(self, _kind: type[yaml.Node], _value: str | None, implicit: tuple[bool, bool] | bool) -> str:
+    def resolve(self, kind: type[yaml.Node], value: object, implicit: tuple[bool, bool] | bool) -> str:  # noqa: ARG002
         return QUOTED if isinstance(implicit, tuple) and not implicit[0] else ""
 
     def descend_resolver(self, _node: yaml.Node | None, _index: object) -> None:
@@ -50,11 +50,11 @@ class RedefiningComposer(_CountingResolver, yaml.composer.Composer, yaml.CSafeLo
         yaml.CSafeLoader.__init__(self, raw)
         yaml.composer.Composer.__init__(self)
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
         event = self.peek_event()
         if isinstance(event, yaml.AliasEvent):
             self.descend_resolver(parent, index)
-        elif isinstance(event, yaml.NodeEvent):
+        elif isinstance(event, yaml.NodeEvent) and event.anchor:
             self.anchors.pop(event.anchor, None)
         return super().compose_node(parent, index)
 

@@ -15,7 +15,7 @@ def line_of(raw: bytes, document: int, path: str) -> int:
     """
     try:
         nodes = list(yaml.compose_all(raw, yaml.CSafeLoader))
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         return 0
     if not 1 <= document <= len(nodes) or (node := nodes[document - 1]) is None:
         return 0

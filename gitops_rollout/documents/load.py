@@ -61,12 +61,12 @@ class Limits:
         object.__setattr__(self, "depth", min(self.depth, _MAX_DEPTH) + extra_depth)
 
     @classmethod
-    def configured(cls, limits: ReadingLimits) -> "Limits":
+    def configured(cls, limits: ReadingLimits) -> Limits:
         """Return the limits that the settings put on input."""
         return cls(limits.file_bytes, limits.depth, limits.nodes, limits.documents, from_settings=True)
 
     @classmethod
-    def for_accepted(cls, raw: bytes) -> "Limits":
+    def for_accepted(cls, raw: bytes) -> Limits:
         """Return the limits for a file made from accepted input, such as one on the output branch.
 
         They admit whatever any settings did, because an abort must also work without the settings or after a
@@ -314,7 +314,7 @@ class _YamlReader:
                         0,
                         "BAD_TAG",
                         "tag `!` is ambiguous; remove it and quote the value",
-                        line=token.start_mark.line + 1,
+                        line=token.start_mark.line + 1 if token.start_mark else 0,
                     )
         except yaml.YAMLError:
             return  # the composer reports syntax errors with a better message

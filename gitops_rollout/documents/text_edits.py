@@ -22,7 +22,7 @@ class _Edit(NamedTuple):
 class _Composer(yaml.SafeLoader):
     """Gives an alias a node at its own position, instead of the anchor's node."""
 
-    def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: yaml.Node | int | None) -> yaml.Node:
         if not self.check_event(yaml.AliasEvent):
             return super().compose_node(parent, index)
         event = self.get_event()  # type: ignore[no-untyped-call]
@@ -68,7 +68,7 @@ def _expand_aliases(text: str, edits: list[_Edit]) -> Iterator[_Edit]:
     anchors = loader.anchors  # the loader starts a new table after the document
     loader.compose_document()
     for event in yaml.parse(text, yaml.SafeLoader):
-        if not (isinstance(event, yaml.AliasEvent) and event.start_mark and event.end_mark):
+        if not (isinstance(event, yaml.AliasEvent) and event.anchor and event.start_mark and event.end_mark):
             continue
         node = anchors[event.anchor]
         if any(edit.start <= node.end_mark.index and edit.end >= node.start_mark.index for edit in edits):

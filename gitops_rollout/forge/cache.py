@@ -89,7 +89,7 @@ class ForgeCache:
     """Varies the order of the gates that were never polled. A CI job starts each run with an empty cache."""
 
     @classmethod
-    def read(cls, path: Path) -> "ForgeCache":
+    def read(cls, path: Path) -> ForgeCache:
         """Read the cache file. A missing or damaged file is treated as empty."""
         stored = CacheFile(path, _Stored).load() or _Stored({}, {}, [])
         unposted = {key: Reply(*reply) for key, reply in stored.unposted.items()}

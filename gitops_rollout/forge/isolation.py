@@ -63,7 +63,7 @@ class FailureIsolation:
                 message = f"{name} is refused, and tried again every {_PAUSE_MINUTES} minutes: {error}"
                 self.cache.refused_writes[name] = (self._now, message)
                 raise ForgeRefused(message) from None
-            except (ForgeChanged, ForgeUnavailable):
+            except ForgeChanged, ForgeUnavailable:
                 self._failed_writes.add(name)
                 raise
             self.cache.refused_writes.pop(name, None)

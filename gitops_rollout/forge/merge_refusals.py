@@ -37,7 +37,7 @@ class MergeAttempts:
     is_announced: bool = False
     """Whether a comment on the pull request gives this refusal."""
 
-    def after(self, reason: str, now: float) -> "MergeAttempts":
+    def after(self, reason: str, now: float) -> MergeAttempts:
         """Add an attempt that ended with `reason`."""
         if isinstance(reason, JoinedQueue):
             refusal = _DROPPED if self.was_queued else ""

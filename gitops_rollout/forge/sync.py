@@ -135,7 +135,7 @@ class PullRequestSync:
             with self.forge.urgently():
                 try:
                     snapshot = self.read_snapshot()
-                except (RolloutError, OSError):
+                except RolloutError, OSError:
                     # Git may be unreachable. Commands can still be answered from the pull requests alone.
                     snapshot = GateSnapshot(self.owner.output, None, (), {}, self.forge.latest())
             self.executor.report = replace(self.executor.report, output_commit=snapshot.head)

@@ -154,7 +154,7 @@ class Clone:
             for folder, _, names in os.walk(self.path):
                 for name in filter(_STALE_FILES.fullmatch, names):
                     os.unlink(os.path.join(folder, name))
-        except (OSError, CloneDamaged):
+        except OSError, CloneDamaged:
             return False
         return True
 

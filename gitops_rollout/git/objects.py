@@ -112,7 +112,7 @@ class ObjectReader:
             for _ in range(2):
                 try:
                     return self._request_object(oid)
-                except (OSError, ValueError, IndexError):
+                except OSError, ValueError, IndexError:
                     # git exits on a corrupt object, leaving an empty or truncated response. It may also have
                     # exited earlier for another reason, so retry once with a new process.
                     self._stop()
@@ -126,7 +126,7 @@ class ObjectReader:
             self._send([oid])
         return self._receive()
 
-    def _running(self) -> "subprocess.Popen[bytes]":
+    def _running(self) -> subprocess.Popen[bytes]:
         if self._process is None:
             self._process = self._command.start("cat-file", "--batch")
         return self._process

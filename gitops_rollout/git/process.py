@@ -104,7 +104,7 @@ class GitCommand:
         """
         return self.finish(arguments[0], self.start(*arguments), stdin)
 
-    def finish(self, name: str, process: "subprocess.Popen[bytes]", stdin: bytes) -> GitResult:
+    def finish(self, name: str, process: subprocess.Popen[bytes], stdin: bytes) -> GitResult:
         """Send the remaining input to the started command `name`, and wait for it as `run` does."""
         try:
             output, stderr = process.communicate(stdin, self.timeout_seconds)
@@ -141,11 +141,11 @@ class GitCommand:
             from git.cmd import safer_popen  # noqa: PLC0415
 
             return safer_popen([*_GIT, *arguments], env=environment, cwd="/", start_new_session=True, **pipes)
-        except (FileNotFoundError, ImportError):  # GitPython looks for git when it is imported
+        except FileNotFoundError, ImportError:  # GitPython looks for git when it is imported
             raise BadSettings("git is not on the PATH: install git 2.39 or newer") from None
 
 
-def stop_process(process: "subprocess.Popen[bytes]") -> None:
+def stop_process(process: subprocess.Popen[bytes]) -> None:
     """Kill what is left of the command's process group and close its pipes."""
     if process.poll() is None:
         _kill_group(process)
@@ -157,7 +157,7 @@ def stop_process(process: "subprocess.Popen[bytes]") -> None:
                 pipe.close()
 
 
-def _kill_group(process: "subprocess.Popen[bytes]") -> None:
+def _kill_group(process: subprocess.Popen[bytes]) -> None:
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
 

@@ -38,7 +38,7 @@ _LOCAL_TIMEOUT_SECONDS = 300.0  # a local command that takes longer is assumed t
 _NEAR_COMMITS = 10
 
 
-def open_repository(remote: Remote, clone_path: Path, identity: CommitIdentity) -> "GitRepository":
+def open_repository(remote: Remote, clone_path: Path, identity: CommitIdentity) -> GitRepository:
     """Open `remote`, using `clone_path` as its cache and creating or repairing it as needed.
 
     The directory is locked until `close`; the lock file and the ASKPASS script are next to it. Raises

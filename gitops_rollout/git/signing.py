@@ -7,7 +7,6 @@ git before its ID is returned.
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeAlias
 
 from gitops_rollout.api.settings.settings import Signing
 from gitops_rollout.errors import NotSigned
@@ -20,7 +19,7 @@ from gitops_rollout.ports import NewCommit, Repository
 _TIMEOUT_SECONDS = 60.0
 _ALLOWED_SIGNER_PREFIX = b'gitops-rollout namespaces="git" '
 
-Sign: TypeAlias = Callable[[bytes], bytes]
+type Sign = Callable[[bytes], bytes]
 
 
 class SigningRepository(DelegatingRepository):

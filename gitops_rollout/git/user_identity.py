@@ -17,7 +17,7 @@ def current_user_identity() -> str:
             return _one_line(f"{name}>")
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         user = "unknown"
     return _one_line(f"{user} <{user}@{socket.gethostname()}>")
 

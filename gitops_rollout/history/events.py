@@ -59,7 +59,7 @@ class Event:
     merge: GateMerge | None = None
     """The merge that this commit is, or that it puts into effect."""
 
-    def attributed_to(self, merge: GateMerge) -> "Event":
+    def attributed_to(self, merge: GateMerge) -> Event:
         """Return a copy that is attributed to the users who merged and approved a gate."""
         return replace(self, who=merge.attribution, merge=merge)
 

@@ -479,7 +479,7 @@ class ControllerBehavior(Protocol):
         """The controller version or mode that rollouts are planned for, or None if there is none."""
         return None
 
-    def possible_profiles(self, recorded: str | None) -> Sequence["Kind"]:
+    def possible_profiles(self, recorded: str | None) -> Sequence[Kind]:
         """Return this kind under each profile that a running rollout may have begun with, preferred first.
 
         A profile is a controller version, and `recorded` is the one named in the rollout file. The result is
@@ -544,7 +544,7 @@ class Kind(KindCore, Steps, Routing, ReplicaOwnership, ControllerBehavior, PodDe
         """Whether an object of this kind is a workload only if a RevisionRollout names it."""
         return False
 
-    def under(self, strategy: Strategy | None) -> "Kind":
+    def under(self, strategy: Strategy | None) -> Kind:
         """Return the variant of this kind that implements `strategy`. None selects the kind's default."""
         return self
 

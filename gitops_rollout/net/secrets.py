@@ -84,7 +84,7 @@ class SecretReader:
             return raw.decode("utf-16" if is_utf16 else "utf-8-sig")
         except UnicodeDecodeError:
             raise UnusableSecret(self, "cannot be read as UTF-8 or UTF-16") from None
-        except (OSError, KeyError):
+        except OSError, KeyError:
             raise UnusableSecret(self, "cannot be read") from None
 
 

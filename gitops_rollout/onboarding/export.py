@@ -56,7 +56,7 @@ class ExportedObject:
     needs_namespace_patch: bool = False
     """Whether its kustomization must add the namespace, because editing it would break a SOPS checksum."""
 
-    def with_value(self, value: Object) -> "ExportedObject":
+    def with_value(self, value: Object) -> ExportedObject:
         return replace(self, value=value, raw=emit(value).encode())
 
 

@@ -58,7 +58,7 @@ def current_context(kubeconfig: str | None) -> str:
 
     try:
         return str(list_kube_config_contexts(kubeconfig)[1]["name"])
-    except (ConfigException, OSError, YAMLError, TypeError):
+    except ConfigException, OSError, YAMLError, TypeError:
         raise BadSettings(f"--kubeconfig: {kubeconfig} is not a kubeconfig with a current context") from None
 
 

@@ -140,7 +140,7 @@ class ReleaseProposer:
         return any(seems_workload(content) for _, content in self.survey.read_files(chart))
 
     @cached_property
-    def _values(self) -> "ValuesFinder":
+    def _values(self) -> ValuesFinder:
         return ValuesFinder(self.survey)
 
 

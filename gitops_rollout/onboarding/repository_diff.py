@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.diff.comparison import Comparison, compare_locations
@@ -49,7 +48,7 @@ from gitops_rollout.source.model_servers import mentions_engine, shows_server
 from gitops_rollout.source.parsed_source import ObjectKey, unreachable_source
 from gitops_rollout.source.workload_mentions import declares_workload
 
-_Identity: TypeAlias = tuple[str, ...]
+type _Identity = tuple[str, ...]
 _OWN_DOCUMENT = re.compile(rb"gitops-rollout\.io/(v\d|policy)")
 _UNMANAGED_KIND = re.compile(
     rb"kind\W+(Deployment|HelmRelease|\w*InferenceService|\w*ServingRuntime|(Stateful|LeaderWorker|Disaggregated)Set)\b"

@@ -48,7 +48,7 @@ class SourceFiles:
     cache: Cache = field(default_factory=MemoryCache)
     limits: ReadingLimits = field(default_factory=ReadingLimits)
 
-    def with_files(self, files: Mapping[str, str]) -> "SourceFiles":
+    def with_files(self, files: Mapping[str, str]) -> SourceFiles:
         """Return a copy with more proposed files."""
         return replace(self, added={**self.added, **files})
 

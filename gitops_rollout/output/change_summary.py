@@ -16,13 +16,13 @@ class ChangeSummary:
     shown: str
 
     @classmethod
-    def of(cls, summary: "ChangeSummary | Wording | str") -> "ChangeSummary":
+    def of(cls, summary: ChangeSummary | Wording | str) -> ChangeSummary:
         """Accept a wording without fields, or a text that is both stored and shown."""
         if isinstance(summary, Wording):
             return summary.format()
         return cls(summary, summary) if isinstance(summary, str) else summary
 
-    def followed_by(self, suffix: str) -> "ChangeSummary":
+    def followed_by(self, suffix: str) -> ChangeSummary:
         return ChangeSummary(self.stored + suffix, self.shown + suffix)
 
 

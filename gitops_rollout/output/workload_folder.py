@@ -75,7 +75,7 @@ class WorkloadLocation:
             (full_path for full_path in full_paths if self.repository.folder(commit, full_path)), None
         )
 
-    def version(self, commit: str) -> "FolderAtCommit":
+    def version(self, commit: str) -> FolderAtCommit:
         """Read the folder at a commit. An unusable rollout file is noted in the result and raises nothing."""
         files = self.files(commit)
         try:
@@ -89,7 +89,7 @@ class WorkloadLocation:
         file = RolloutFile(file.key, file.fence, file.approved, file.state, file.seal, generated)
         return FolderAtCommit(commit, files, file)
 
-    def objects(self, version: "FolderAtCommit") -> dict[str, Object]:
+    def objects(self, version: FolderAtCommit) -> dict[str, Object]:
         """Return the objects of the workload's kind in a version, by name, including any that users added."""
         stem, listed = f"capacity/{self.kind.filename.partition('.')[0]}", version.listed_paths
         # Listed files come last: a stray copy of an object must not hide the one that is applied.
@@ -102,7 +102,7 @@ class WorkloadLocation:
         }
 
     def applied_contents(
-        self, version: "FolderAtCommit", own_file: RolloutFile, *, later: bool
+        self, version: FolderAtCommit, own_file: RolloutFile, *, later: bool
     ) -> FolderContents:
         """Summarise what Argo CD or Flux would apply from a version.
 
@@ -140,7 +140,7 @@ class WorkloadLocation:
             state.routed.pools if state and state.routed and state.routed != own_file.state.routed else (),
         )
 
-    def versions(self, head: str) -> Iterator["FolderAtCommit"]:
+    def versions(self, head: str) -> Iterator[FolderAtCommit]:
         """Yield the versions of the folder up to `head`, newest first."""
         for commit in self.repository.changed_on_first_parent(head, self.folder, MAX_FOLDER_VERSIONS):
             yield self.version(commit)

@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Generic, TypeVar
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.documents.load import load_published
@@ -19,7 +18,6 @@ from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.references import Ref
 from gitops_rollout.revision.record import LABEL_DOMAIN
 
-_Key = TypeVar("_Key")
 _WORD = re.compile(rb"\\[nrt]|([a-z0-9][a-z0-9-]*+)")
 """A DNS label. An escaped line break does not belong to the label after it."""
 _NO_CALL = re.compile(
@@ -38,16 +36,16 @@ _CLUSTER_DOMAIN = re.compile(r"\.([a-z0-9-]+)(\.svc(\.[\w.-]+)?)?")
 _MAX_FIELD_LENGTH = 80
 
 
-class WordIndex(Generic[_Key]):
+class WordIndex[Key]:
     """Tells which documents contain a name, so that the others need not be parsed."""
 
-    def __init__(self, documents: Iterable[tuple[_Key, bytes]]) -> None:
-        self.by_word: dict[str, list[_Key]] = {}
+    def __init__(self, documents: Iterable[tuple[Key, bytes]]) -> None:
+        self.by_word: dict[str, list[Key]] = {}
         for key, raw in documents:
             for word in set(_WORD.findall(raw.lower())):
                 self.by_word.setdefault(word.decode(), []).append(key)
 
-    def containing(self, word: str) -> list[_Key]:
+    def containing(self, word: str) -> list[Key]:
         return self.by_word.get(word, [])
 
 
@@ -133,7 +131,7 @@ class _Search:
             yield from self._beside(variables, at(entry, "value")).find(entry, f"{path}[{index}]", label)
             previous = text(entry)
 
-    def _beside(self, siblings: Mapping[str, Json], member: Json) -> "_Search":
+    def _beside(self, siblings: Mapping[str, Json], member: Json) -> _Search:
         """Resolve a bare name in the namespace that a field beside it gives."""
         if member != self.service.name:
             return self

@@ -27,7 +27,7 @@ class ReferenceIndex:
                     self._selectors_by_kind.setdefault(reference.target.kind, []).append(reference)
 
     @classmethod
-    def of(cls, objects: Iterable[Object]) -> "ReferenceIndex":
+    def of(cls, objects: Iterable[Object]) -> ReferenceIndex:
         """Index objects that name their own namespace, as those of a cluster do."""
         return cls({key_of(value): value for value in objects})
 

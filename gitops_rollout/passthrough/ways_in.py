@@ -52,7 +52,7 @@ class SenderIndex:
     """The paths of the objects that were read from the output branch."""
 
     @classmethod
-    def of_cluster(cls, objects: Iterable[Object]) -> "SenderIndex":
+    def of_cluster(cls, objects: Iterable[Object]) -> SenderIndex:
         return cls(ReferenceIndex.of(filter(is_kept_by_user, objects)))
 
     def locate(self, key: ObjectKey) -> tuple[str, int]:
@@ -108,7 +108,7 @@ class SenderIndex:
         services = {ref for key in objects for ref in called_services(objects[key], key.namespace)}
         return {service: [way.origin for way in self.find_callers(service)] for service in services}
 
-    def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator["InboundPath"]:
+    def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator[InboundPath]:
         """Yield the objects that mention a Service's address.
 
         If a rollout removes it, a caller without replicas counts too, and so does a less certain mention.
@@ -121,7 +121,7 @@ class SenderIndex:
             if counts and (place := find_mention(value, key.namespace, service, is_unique=is_removed)):
                 yield InboundPath(key, service, InboundKind.DNS, *self.locate(key), place)
 
-    def find_calling_workloads(self, service: Ref) -> Iterator["InboundPath"]:
+    def find_calling_workloads(self, service: Ref) -> Iterator[InboundPath]:
         """Yield the workloads whose spec mentions the address of a Service that a rollout removes."""
         if self.source is None:
             return

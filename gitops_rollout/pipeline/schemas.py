@@ -53,7 +53,7 @@ class PipelineSchemas:
     """Why the cluster's CRD could not be read, by kind."""
 
     @classmethod
-    def open(cls, path: Path, pipeline: Pipeline, cache: Cache) -> "PipelineSchemas":
+    def open(cls, path: Path, pipeline: Pipeline, cache: Cache) -> PipelineSchemas:
         """Read the named files, and the last known CRDs of the cluster. This sends no request."""
         rows = CacheFile(path, _Stored).load() or {}
         stored = {

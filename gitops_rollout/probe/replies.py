@@ -272,6 +272,6 @@ def _error_message(document: Json) -> str:
 def parse_json(raw: str) -> Json:
     try:
         value: Json = json.loads(raw)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value

@@ -17,10 +17,10 @@ def load_tls(ca_file: str | None, server_name: str | None, *, checks_name: bool 
     """Trust the certificates in `ca_file`, or else the system's authorities. Raises CredentialsRefused."""
     try:
         context = ssl.create_default_context(cafile=ca_file)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise CredentialsRefused(f"{ca_file} cannot be read, or has no certificate in PEM format") from None
     if ca_file:
-        # Private authorities often lack the extensions that Python 3.13 demands, and may be intermediate.
+        # Private authorities often lack the extensions that Python demands, and may be intermediate.
         context.verify_flags = ssl.VERIFY_X509_PARTIAL_CHAIN
     context.check_hostname = checks_name
     return Tls(context, server_name)

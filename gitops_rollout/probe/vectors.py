@@ -113,7 +113,7 @@ def _decode(embedding: Json) -> list[float]:
     if isinstance(embedding, str):
         try:
             return [value for (value,) in struct.iter_unpack("<f", base64.b64decode(embedding))]
-        except (ValueError, struct.error):
+        except ValueError, struct.error:
             return []
     values = sequence(embedding)
     # Without pooling, there is a vector for each token.

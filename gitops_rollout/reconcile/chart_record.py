@@ -24,7 +24,7 @@ class ChartRecord:
     workloads: Mapping[ObjectKey, frozenset[str]] = field(default_factory=dict)
     """The published workloads, as `namespace/name`, that came from each HelmRelease or Application."""
 
-    def updated(self, source: Source, output: Output) -> "ChartRecord":
+    def updated(self, source: Source, output: Output) -> ChartRecord:
         if not (self.workloads or source.rendered_origins or source.chart_digests):
             return self
         published = {"/".join(folder) for folder in output.workload_trees}

@@ -27,7 +27,7 @@ class CarriedOver(WaitingRollout):
     """A change that an earlier attempt of this pass has staged, and that waits for its push."""
 
     staged: StagedWorkload
-    attempt: "PassDecisions"
+    attempt: PassDecisions
 
 
 @dataclass
@@ -87,7 +87,7 @@ class PassDecisions:
         elif staged.has_changes:
             self.needs[decision.key] = needs_of(decision.state, decision.plan.pruned_history, decision.key)
 
-    def carry_over(self, staged: StagedWorkload, earlier: "PassDecisions") -> None:
+    def carry_over(self, staged: StagedWorkload, earlier: PassDecisions) -> None:
         """Add a change that an earlier attempt of this pass has staged."""
         self.staged.append(staged)
         key = staged.report.key

@@ -49,7 +49,7 @@ class PassCache:
     """The last seen head of the output branch, used to detect that the branch was rewound."""
 
     @property
-    def with_commits_only(self) -> "PassCache":
+    def with_commits_only(self) -> PassCache:
         """Return a copy with only the last seen commits, which forces a full pass."""
         return PassCache(source_commit=self.source_commit, output_commit=self.output_commit)
 

@@ -36,7 +36,7 @@ class PipelineRecord:
     versions_config_maps: bool = False
     _sources: dict[str, Source | None] = field(default_factory=dict, init=False)
     _ancestry: dict[tuple[str, str], bool] = field(default_factory=dict, init=False)
-    _workloads: dict[WorkloadKey, "WorkloadRecord"] = field(default_factory=dict, init=False)
+    _workloads: dict[WorkloadKey, WorkloadRecord] = field(default_factory=dict, init=False)
 
     @cached_property
     def source(self) -> Source:
@@ -68,7 +68,7 @@ class PipelineRecord:
         builds = self.reader.list_builds(commit) if self.source_at(commit) is not None else ()
         return {*self.reader.paths, *(path for build in builds for path in build.inputs)}
 
-    def workload(self, key: WorkloadKey) -> "WorkloadRecord":
+    def workload(self, key: WorkloadKey) -> WorkloadRecord:
         if key not in self._workloads:
             self._workloads[key] = WorkloadRecord(self, key, self.kinds[key.kind])
         return self._workloads[key]

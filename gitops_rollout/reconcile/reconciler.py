@@ -13,7 +13,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, partial
-from typing import TypeVar
 
 from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.hold import Hold
@@ -108,10 +107,9 @@ from gitops_rollout.source.reader import SourceReader
 
 MAX_PUSH_ATTEMPTS = 5
 """Number of attempts per pass when somebody else pushes to the output branch first."""
-_Result = TypeVar("_Result")
 
 
-def retry_lost_races(attempt: Callable[[], _Result]) -> _Result:
+def retry_lost_races[Result](attempt: Callable[[], Result]) -> Result:
     """Repeat an attempt while a concurrent push wins. Raises BranchProtected or PushRejected in the end."""
     last_error: PushRejected | BranchProtected | None = None
     for _ in range(MAX_PUSH_ATTEMPTS):

@@ -85,14 +85,14 @@ class UrgentPass:
                 urgent = dating.result()
         return retry_lost_races(lambda: urgent._attempt(listed.pop() if listed else list_refs(), now))
 
-    def _with_source_head(self) -> "UrgentPass":
+    def _with_source_head(self) -> UrgentPass:
         """Set each command's `source_head`, unless the source takes more than `_SOURCE_SECONDS` to answer."""
         reconciler = self.reconciler
         ref = f"refs/heads/{reconciler.pipeline.source.branch}"
         try:
             with limit_timeouts(_SOURCE_SECONDS):
                 head = reconciler.source.refs(ref).get(ref, "")
-        except (RolloutError, OSError):
+        except RolloutError, OSError:
             return self
         commands = {key: replace(command, source_head=head) for key, command in reconciler.commands.items()}
         return replace(self, reconciler=replace(reconciler, commands=commands))

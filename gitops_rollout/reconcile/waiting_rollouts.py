@@ -46,7 +46,7 @@ class WaitingRollout:
     """The names of the ConfigMaps that its revisions use. No other ConfigMap changes its plan."""
     valid_until: datetime | None = None
 
-    def remeasured(self, results: Mapping[Fact, Finding]) -> "WaitingRollout | None":
+    def remeasured(self, results: Mapping[Fact, Finding]) -> WaitingRollout | None:
         """Return it with new results of its checks, or None if more than their descriptions has changed."""
         seen = self.report.seen
         for fact, result in results.items():

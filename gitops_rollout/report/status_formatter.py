@@ -31,7 +31,7 @@ class StatusFormatter:
     """The pipeline's failures, which affect the health of its workloads."""
     now: datetime = field(default_factory=lambda: datetime.now(UTC), compare=False)
 
-    def for_report(self, report: Report) -> "StatusFormatter":
+    def for_report(self, report: Report) -> StatusFormatter:
         """Return a formatter that knows the failures in a report."""
         return replace(self, failures=failures_of(report))
 

@@ -29,7 +29,7 @@ class Field(NamedTuple):
     container: str = ""
     path: tuple[str, ...] = ()
 
-    def below(self, name: str) -> "Field":
+    def below(self, name: str) -> Field:
         return self._replace(path=(*self.path, name))
 
     @property

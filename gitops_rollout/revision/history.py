@@ -122,20 +122,20 @@ class History:
         """Return the number for the next revision."""
         return max((recorded.number for recorded in self.revisions), default=0) + 1
 
-    def record(self, revision: Revision) -> "History":
+    def record(self, revision: Revision) -> History:
         """Add a revision, replacing any with the same id."""
         others = [recorded for recorded in self.revisions if recorded.id != revision.id]
         return replace(
             self, revisions=tuple(sorted([*others, revision], key=lambda recorded: recorded.number))
         )
 
-    def with_newest(self, revision: str) -> "History":
+    def with_newest(self, revision: str) -> History:
         """Renumber an older revision as the newest. Nothing changes if it is the newest already."""
         if self.revisions and self.revisions[-1].id == revision:
             return self
         return self.record(replace(self[revision], number=self.next_number))
 
-    def pruned(self, live: Collection[str], limit: int) -> "History":
+    def pruned(self, live: Collection[str], limit: int) -> History:
         """Keep the revisions in use (`live`) and the newest `limit` others. This does not check `damaged`."""
         unused = [recorded for recorded in self.revisions if recorded.id not in live]
         removed = {recorded.id for recorded in unused[: max(0, len(unused) - limit)]}

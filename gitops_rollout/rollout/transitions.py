@@ -48,7 +48,7 @@ def soak_facts(state: State) -> tuple[Fact, ...]:
     return _facts_for(state, Transition.REQUESTS, state.candidate or "")
 
 
-def _facts_for(state: State, transition: "Transition", candidate: str) -> tuple[Fact, ...]:
+def _facts_for(state: State, transition: Transition, candidate: str) -> tuple[Fact, ...]:
     # The fact types to leave out: they cannot be observed without a route, or without a router policy.
     without_route = (
         () if routing.published_route(state) is not None else (FactType.ACCEPTED, FactType.DRAINED)

@@ -59,12 +59,12 @@ class _Pair:
         """Return whether each side is of this type or absent."""
         return all(value is None or isinstance(value, python_type) for value in (self.old, self.new))
 
-    def field(self, name: str) -> "_Pair":
+    def field(self, name: str) -> _Pair:
         return _Pair(
             *(mapping(side).get(name) for side in (self.old, self.new, self.old_form, self.new_form))
         )
 
-    def item(self, old_at: int, new_at: int) -> "_Pair":
+    def item(self, old_at: int, new_at: int) -> _Pair:
         """Return the pair of list elements at the old index `old_at` and the new index `new_at`."""
         old, old_form = sequence(self.old)[old_at], sequence(self.old_form)[old_at]
         new, new_form = sequence(self.new)[new_at], sequence(self.new_form)[new_at]

@@ -14,7 +14,7 @@ from importlib.resources import files
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 
 ANY, INT_OR_STRING = "any", "int-or-string"
-_NO_FIELDS: Mapping[str, "Schema"] = {}
+_NO_FIELDS: Mapping[str, Schema] = {}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -22,10 +22,10 @@ class Schema:
     """One node of a schema: the `type` of a value, its constraints, and the schemas of its children."""
 
     type: str
-    fields: Mapping[str, "Schema"] = field(default_factory=lambda: _NO_FIELDS)
+    fields: Mapping[str, Schema] = field(default_factory=lambda: _NO_FIELDS)
     required: tuple[str, ...] = ()
-    items: "Schema | None" = None
-    values: "Schema | None" = None
+    items: Schema | None = None
+    values: Schema | None = None
     """The schema of every value in a mapping with arbitrary keys (additionalProperties)."""
     preserves_unknown: bool = False
     """Whether the API server preserves fields that the schema does not name."""

@@ -11,10 +11,9 @@ from collections.abc import Mapping, Sequence
 from functools import cache
 from importlib.resources import files
 from types import MappingProxyType
-from typing import TypeAlias
 
-TypeRef: TypeAlias = "str | Sequence[TypeRef]"
-Table: TypeAlias = Mapping[str, Mapping[str, TypeRef]]
+type TypeRef = str | Sequence[TypeRef]
+type Table = Mapping[str, Mapping[str, TypeRef]]
 
 POD_TEMPLATE: TypeRef = ("struct", "core.PodTemplateSpec")
 

@@ -4,10 +4,8 @@ import pickle
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache, wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
-_Result = TypeVar("_Result")
-_Value = TypeVar("_Value")
 CACHE_SIZE = 64
 """Enough for a few workloads: a pass uses one workload's values many times, then moves to the next."""
 
@@ -20,15 +18,15 @@ class _CacheKey:
     value: Any = field(compare=False)
 
 
-def memoize_by_value(function: Callable[[_Value], _Result]) -> Callable[[_Value], _Result]:
+def memoize_by_value[Value, Result](function: Callable[[Value], Result]) -> Callable[[Value], Result]:
     """Cache a function's results by the value of its argument. Callers must not mutate a result."""
 
     @lru_cache(maxsize=CACHE_SIZE)
-    def cached(key: _CacheKey) -> _Result:
+    def cached(key: _CacheKey) -> Result:
         return function(key.value)
 
     @wraps(function)
-    def wrapper(value: _Value) -> _Result:
+    def wrapper(value: Value) -> Result:
         # The pickle is only a cache key and is never loaded. It takes a third of the time of JSON.
         return cached(_CacheKey(pickle.dumps(value), value))
 
@@ -36,7 +34,7 @@ def memoize_by_value(function: Callable[[_Value], _Result]) -> Callable[[_Value]
 
 
 @memoize_by_value
-def shared_copy(value: _Value) -> _Value:
+def shared_copy[Value](value: Value) -> Value:
     """Return an equal value that was seen recently, or else this one. Callers must not mutate the result.
 
     A pass keeps a report for each workload, and most workloads have the same policy.
@@ -44,9 +42,9 @@ def shared_copy(value: _Value) -> _Value:
     return value
 
 
-def shared_value(value: _Value) -> _Value:
+def shared_value[Value](value: Value) -> Value:
     """Do the same as `shared_copy`, but faster, for a hashable value."""
-    return cast(_Value, _recent_values(value))
+    return cast(Value, _recent_values(value))
 
 
 _recent_values = lru_cache(maxsize=1024, typed=True)(lambda value: value)

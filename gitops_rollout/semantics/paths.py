@@ -2,11 +2,10 @@
 
 import re
 from collections.abc import Container, Iterator
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json
 
-Path: TypeAlias = "tuple[Path, str | int] | None"
+type Path = tuple[Path, str | int] | None
 """A path as a linked list of (parent, key or index). It is cheap to extend, and formatted only on demand."""
 
 _PLAIN_KEY = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_")

@@ -2,9 +2,8 @@
 
 import re
 from functools import lru_cache
-from typing import TypeAlias
 
-RawQuantity: TypeAlias = "str | int | float"
+type RawQuantity = str | int | float
 
 _NANO, _UNIT = 9, 1_000_000_000
 _DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}

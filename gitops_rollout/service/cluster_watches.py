@@ -42,7 +42,7 @@ RECONNECT_SECONDS = 60.0
 class Watch(Protocol):
     """A source of change events for one kind of Kubernetes object."""
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool, None, None]:
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
         """Yield True for each change of a matching object, and False for each bookmark event."""
         ...
 

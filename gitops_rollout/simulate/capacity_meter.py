@@ -39,7 +39,7 @@ class CapacityMeter:
 
     def after_step(
         self, before: WorldSnapshot, after: WorldSnapshot, *, wanted: Fraction = Fraction(1)
-    ) -> "CapacityMeter":
+    ) -> CapacityMeter:
         """`wanted` is below 1 while a scale-down waits for a drain. Those replicas are not missing."""
         meter = self
         if self.capacity < 1 and after.actor != "clock":

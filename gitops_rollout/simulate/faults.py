@@ -90,7 +90,7 @@ class Faults:
         return tuple(fault_cli_name(fault.name) for fault in fields(self) if getattr(self, fault.name))
 
     @classmethod
-    def parse(cls, option: str) -> "Faults":
+    def parse(cls, option: str) -> Faults:
         """Parse `none`, `some`, `all` or a list such as `lag,crash`. Raise ValueError for an unknown name.
 
         A list may also name those groups, as in `some,careless`.

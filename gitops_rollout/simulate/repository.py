@@ -220,7 +220,7 @@ class DeferredPushRepository(MemoryRepository):
     waiting: list[RefUpdate] = field(default_factory=list)
 
     @classmethod
-    def view_of(cls, branch: MemoryRepository) -> "DeferredPushRepository":
+    def view_of(cls, branch: MemoryRepository) -> DeferredPushRepository:
         """Return a view that shares the commits and refs of `branch`."""
         return cls(
             SERVICE_COMMITTER, branch.commits, branch.ref_targets, branch._oids, branch._blobs, branch.trees

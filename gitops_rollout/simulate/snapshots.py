@@ -188,7 +188,7 @@ class Ledger:
     emergency_stop: EmergencyStop | None = None
     """The last one that rejected a candidate, with the traffic that it left."""
 
-    def with_scaling(self, before: Thresholds, after: Thresholds) -> "Ledger":
+    def with_scaling(self, before: Thresholds, after: Thresholds) -> Ledger:
         """Record a change of the replica counts."""
         earlier = {**before, **(self.fewest_replicas or {})}
         fewest = {name: min(count, earlier.get(name, count)) for name, count in after.items()}

@@ -112,7 +112,7 @@ class SimulatedSource:
         for name in (BEFORE, AFTER):
             self.state(name)
 
-    def with_edits(self, edits: SourceEdits) -> "SimulatedSource":
+    def with_edits(self, edits: SourceEdits) -> SimulatedSource:
         """Return a copy whose states have these edits."""
         edited = copy(self)
         edited.edits = edits

@@ -9,7 +9,6 @@ import hashlib
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
-from typing import TypeAlias
 from zlib import crc32
 
 from gitops_rollout.api.problems import Problem
@@ -41,7 +40,7 @@ from gitops_rollout.source.kustomize.post_build import read_variables, substitut
 from gitops_rollout.source.kustomize.renames import BuildNames, follow_renames, trace_names
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 
-ParsedWithContent: TypeAlias = tuple[ParsedFile, Mapping[str, bytes]]
+type ParsedWithContent = tuple[ParsedFile, Mapping[str, bytes]]
 """A parsed file, and the content of its items by digest."""
 _BATCH_SIZE = 64
 _NO_KUSTOMIZE_MESSAGE = (

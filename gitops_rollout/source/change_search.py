@@ -86,7 +86,7 @@ class ChangeSearch:
                 if before != after and not self._has_same_revision(old, new, key):
                     break
                 new = old
-        except (_OutOfReach, OutOfTime, RolloutError, OSError):
+        except _OutOfReach, OutOfTime, RolloutError, OSError:
             return None
         return new.specs[key].controls
 
@@ -101,7 +101,7 @@ class ChangeSearch:
         if (key, aspect) not in self._found:
             try:
                 self._found[key, aspect] = self._walk(self.head, key, aspect)
-            except (_OutOfReach, OutOfTime, RolloutError, OSError):
+            except _OutOfReach, OutOfTime, RolloutError, OSError:
                 self._found[key, aspect] = "", ""
         return self._found[key, aspect]
 

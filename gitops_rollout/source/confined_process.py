@@ -107,7 +107,7 @@ def _is_out_of_memory(errors: bytes) -> bool:
     return b"goroutine " in errors and (b"out of memory" in errors or b"cannot allocate memory" in errors)
 
 
-def _read_output(process: "subprocess.Popen[bytes]", timeout: float, max_bytes: int) -> tuple[bytes, bool]:
+def _read_output(process: subprocess.Popen[bytes], timeout: float, max_bytes: int) -> tuple[bytes, bool]:
     """Read the output, up to one byte beyond `max_bytes`. Return it, and whether the process timed out."""
     timed_out = threading.Event()
 
@@ -128,7 +128,7 @@ def _read_output(process: "subprocess.Popen[bytes]", timeout: float, max_bytes: 
     return output, timed_out.is_set()
 
 
-def _kill(process: "subprocess.Popen[bytes]") -> None:
+def _kill(process: subprocess.Popen[bytes]) -> None:
     if process.poll() is None:
         # It may end just now, and be reaped by the other thread.
         with suppress(ProcessLookupError):

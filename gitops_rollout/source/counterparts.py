@@ -30,7 +30,7 @@ class NamedCounterparts:
     """The counterparts in each pipeline; empty for `none`. Entries without a pipeline are under ""."""
 
     @classmethod
-    def parse(cls, annotation: str, namespace: str) -> "NamedCounterparts":
+    def parse(cls, annotation: str, namespace: str) -> NamedCounterparts:
         """Parse entries such as `ms/chat -n test, qa=none`. Raises ValueError, which explains the syntax."""
         by_pipeline: dict[str, tuple[WorkloadKey, ...]] = {}
         for entry in annotation.split(","):

@@ -15,7 +15,6 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import permutations
-from typing import TypeVar
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.calendar import Freeze
@@ -37,8 +36,6 @@ from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey, Policies
 
-_Key = TypeVar("_Key", bound=Hashable)
-_Document = TypeVar("_Document", RolloutPolicy, RevisionRollout)
 _NAME_SHARED = "NAME_SHARED"
 
 
@@ -107,7 +104,7 @@ class GroupedDocuments:
             for item in self.revision_rollouts[key]:
                 yield Problem(item.file, item.document, "spec.workload", "POLICY_UNUSED", message)
 
-    def accept_excused(self, options: ParseOptions, load_content: LoadContent) -> "GroupedDocuments":
+    def accept_excused(self, options: ParseOptions, load_content: LoadContent) -> GroupedDocuments:
         """Accept the refused specs whose only problems are covered by their RevisionRollout's `contracts`.
 
         Contracts are the user's declaration that routers and workers are compatible across revisions.
@@ -182,11 +179,11 @@ def find_target(item: SourceItem, options: ParseOptions) -> WorkloadKey:
     return rollout.workload if rollout is not None else workload_key(item)
 
 
-def _group_and_refuse_duplicates(
-    items: Iterable[SourceItem], key: Callable[[SourceItem], _Key]
-) -> dict[_Key, list[SourceItem]]:
+def _group_and_refuse_duplicates[Key: Hashable](
+    items: Iterable[SourceItem], key: Callable[[SourceItem], Key]
+) -> dict[Key, list[SourceItem]]:
     """Group items by key, and refuse every group with more than one."""
-    groups: dict[_Key, list[SourceItem]] = {}
+    groups: dict[Key, list[SourceItem]] = {}
     for item in items:
         groups.setdefault(key(item), []).append(item)
     for name, copies in groups.items():
@@ -264,7 +261,9 @@ def _parse_requests(item: SourceItem) -> RequestSet:
     return RequestSet(() if item.problems else requests, item.file, item.document)
 
 
-def _with_requests(document: _Document, sets: Mapping[str, RequestSet]) -> _Document:
+def _with_requests[Document: (RolloutPolicy, RevisionRollout)](
+    document: Document, sets: Mapping[str, RequestSet]
+) -> Document:
     return replace(document, fields=with_requests(document.fields, sets)) if sets else document
 
 

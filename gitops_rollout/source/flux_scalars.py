@@ -8,7 +8,6 @@ import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, mapping
 from gitops_rollout.api.problems import Problem
@@ -19,7 +18,7 @@ from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.items import ItemCategory, SourceItem
 
-ReadPublished: TypeAlias = Callable[[SourceItem], Iterable[Json]]
+type ReadPublished = Callable[[SourceItem], Iterable[Json]]
 """Returns the documents in which the output has an object or a workload."""
 _CODE = "UNQUOTED"
 _SUSPECT = re.compile(rb"(?i)\b(y|n|yes|no|on|off)\b|\d{4}-\d")

@@ -70,8 +70,8 @@ _LOOKUPS = [_FUNCTIONS[name] for name in ("index", "dig", "hasKey")]
 @dataclass
 class _Action:
     words: list[str]
-    body: list["str | _Action"] = field(default_factory=list)
-    otherwise: list["str | _Action"] = field(default_factory=list)
+    body: list[str | _Action] = field(default_factory=list)
+    otherwise: list[str | _Action] = field(default_factory=list)
 
 
 def render_go_template(template: str, parameters: Object, budget: Budget | None = None) -> str:
@@ -82,7 +82,7 @@ def render_go_template(template: str, parameters: Object, budget: Budget | None 
     try:
         _parse(_split(template), root)
         return "".join(_Renderer(budget).render(root.body, ChainMap({"$": parameters, "": parameters})))
-    except (TypeError, LookupError, AttributeError, RecursionError):
+    except TypeError, LookupError, AttributeError, RecursionError:
         raise ValueError("an action is malformed") from None
 
 

@@ -31,7 +31,7 @@ def read_dry_commit(repository: Trees, commit: str, paths: Sequence[str]) -> Dry
 def _parse_metadata(raw: bytes) -> DryCommit | None:
     try:
         value: Json = json.loads(raw)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     fields = mapping(value)
     commit = text(fields.get("drySha"))

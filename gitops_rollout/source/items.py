@@ -60,7 +60,7 @@ class SourceItem:
     """Its `gitops-rollout.io/` annotations."""
     problems: tuple[Problem, ...] = ()
     warnings: tuple[Problem, ...] = ()
-    value: "Object | None" = None
+    value: Object | None = None
     """The document itself, for policies, releases and the objects that `workload_selectors` checks."""
     built_by: str = ""
     """The folder whose kustomization built the document. It then counts as document 0 of `file`."""
@@ -82,7 +82,7 @@ class SourceItem:
             else f"{self.file} (document {self.document})"
         )
 
-    def with_problem(self, problem: Problem) -> "SourceItem":
+    def with_problem(self, problem: Problem) -> SourceItem:
         """Return a copy with one more problem. A spec becomes REFUSED."""
         category = (
             ItemCategory.REFUSED
@@ -93,7 +93,7 @@ class SourceItem:
             self, category=category, problems=(*self.problems, problem.within(self.file, self.document))
         )
 
-    def with_warnings(self, warnings: Iterable[Problem]) -> "SourceItem":
+    def with_warnings(self, warnings: Iterable[Problem]) -> SourceItem:
         """Return a copy with more warnings, located in this document."""
         located = [warning.within(self.file, self.document) for warning in warnings]
         return replace(self, warnings=(*self.warnings, *located)) if located else self

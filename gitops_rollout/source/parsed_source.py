@@ -11,7 +11,6 @@ import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import TypeAlias, TypeVar
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
 from gitops_rollout.api.json_values import Object, at, mapping
@@ -69,10 +68,8 @@ from gitops_rollout.traffic.resolve import resolve_route
 from gitops_rollout.traffic.route_input import RouteInput, further_route_name, route_name
 from gitops_rollout.traffic.shared_backends import check_shared_backends
 
-LoadContent: TypeAlias = Callable[[SourceItem], bytes]
+type LoadContent = Callable[[SourceItem], bytes]
 """Loads the content of a document."""
-_Key = TypeVar("_Key", bound=Hashable)
-_Value = TypeVar("_Value")
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -129,17 +126,17 @@ class RenderedOrigin:
     """Empty if the release is refused."""
 
 
-class _LazyDocuments(Mapping[_Key, _Value]):
+class _LazyDocuments[Key: Hashable, Value](Mapping[Key, Value]):
     """A mapping of documents by identity that loads the content anew on each access.
 
     Keep a value while you need it, but no longer.
     """
 
-    def __init__(self, items: Mapping[_Key, SourceItem], content: LoadContent) -> None:
+    def __init__(self, items: Mapping[Key, SourceItem], content: LoadContent) -> None:
         self._items = items
         self._content = content
 
-    def __iter__(self) -> Iterator[_Key]:
+    def __iter__(self) -> Iterator[Key]:
         return iter(self._items)
 
     def __len__(self) -> int:
@@ -148,15 +145,15 @@ class _LazyDocuments(Mapping[_Key, _Value]):
     def __contains__(self, key: object) -> bool:
         return key in self._items
 
-    def digest(self, key: _Key) -> str:
+    def digest(self, key: Key) -> str:
         """Return the digest of a document's content without loading it."""
         return self._items[key].content_digest
 
-    def raw(self, key: _Key) -> bytes:
+    def raw(self, key: Key) -> bytes:
         """Return a document's content without parsing it."""
         return self._content(self._items[key])
 
-    def file(self, key: _Key) -> str:
+    def file(self, key: Key) -> str:
         """Return the path of a document's file without loading it."""
         return self._items[key].file
 
@@ -182,7 +179,7 @@ class Specs(_LazyDocuments[WorkloadKey, Spec]):
         """Yield the key and the warnings of each spec that has any, without loading it."""
         return ((key, item.warnings) for key, item in self._items.items() if item.warnings)
 
-    def with_warnings(self, warnings: Mapping[WorkloadKey, tuple[Problem, ...]]) -> "Specs":
+    def with_warnings(self, warnings: Mapping[WorkloadKey, tuple[Problem, ...]]) -> Specs:
         """Return a copy with the warnings of the given specs replaced."""
         updated = {
             key: replace(self._items[key], warnings=replacement) for key, replacement in warnings.items()
@@ -342,7 +339,7 @@ class Source:
     overlays: Mapping[str, Object] = field(default_factory=dict)
     """The root kustomizations, by folder."""
 
-    def without_irrelevant_warnings(self) -> "Source":
+    def without_irrelevant_warnings(self) -> Source:
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""
         irrelevant = {
             key: {warning for warning in warnings if not self._is_warning_relevant(key, warning)}

@@ -118,7 +118,7 @@ class SourceReader:
     )
     """Layouts that wait for the `read` of their commit. Copies of a reader share them."""
 
-    def with_listing(self, commit: str) -> "SourceReader":
+    def with_listing(self, commit: str) -> SourceReader:
         """Return a reader that lists the files of `commit` only once."""
         return replace(self, listed={(commit, self.paths): self._list_files(commit)})
 

@@ -83,11 +83,11 @@ class Pool:
             return ""
         return f"{self.name.replace('.', '-')}-epp" if self.picker.template else self.picker.name
 
-    def same(self, other: "Pool") -> bool:
+    def same(self, other: Pool) -> bool:
         """Return whether two pools are equal except for their names."""
         return replace(self, name="") == replace(other, name="")
 
-    def differs_by_strategy(self, other: "Pool") -> bool:
+    def differs_by_strategy(self, other: Pool) -> bool:
         """Return whether one merely adds the revision's label, which an object per revision does not need."""
         wide, narrow = sorted((self.selector.items(), other.selector.items()), key=len)
         return wide < narrow and self.same(replace(other, selector=self.selector))

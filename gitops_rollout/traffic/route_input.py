@@ -60,7 +60,7 @@ class RouteInput:
     sharers: tuple[RouteFields, ...] = ()
     """The settings of the other workloads that name this route."""
     refused_backends: frozenset[tuple[str, str]] = frozenset()
-    more_routes: tuple["RouteInput", ...] = ()
+    more_routes: tuple[RouteInput, ...] = ()
     """The input for each further route that the workload names."""
 
     @property

@@ -5,7 +5,6 @@ import shlex
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeAlias
 
 import pytest
 
@@ -31,14 +30,14 @@ SEPARATE_SCENARIOS = ("65-pr-squash-or-rebase-merge", "70-config-of-stable-remov
 """Scenarios that have tests of their own."""
 
 
-RunScenario: TypeAlias = Callable[..., "subprocess.CompletedProcess[str]"]
+type RunScenario = Callable[..., subprocess.CompletedProcess[str]]
 
 
 @pytest.fixture
 def played(program: Path, tmp_path: Path) -> RunScenario:
     """A function that runs a scenario's script in `tmp_path`."""
 
-    def plays(name: str, **more: str) -> "subprocess.CompletedProcess[str]":
+    def plays(name: str, **more: str) -> subprocess.CompletedProcess[str]:
         once = shlex.join(["gitops-rollout", "once", "--cache", str(tmp_path / "cache")])
         variables = {"W": str(tmp_path), "PRODUCT_CMD": f'{once} --source "$SRC" --output "$OUT"', **more}
         environment = {"PATH": f"{program}:{os.environ['PATH']}", **variables}
@@ -48,7 +47,7 @@ def played(program: Path, tmp_path: Path) -> RunScenario:
     return plays
 
 
-def assert_passed(done: "subprocess.CompletedProcess[str]") -> str:
+def assert_passed(done: subprocess.CompletedProcess[str]) -> str:
     """Assert that every check of a scenario passed, and return its output."""
     assert "PASS" in done.stdout
     assert (done.returncode, "FAIL" in done.stdout) == (0, False), done.stdout + done.stderr

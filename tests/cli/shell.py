@@ -55,7 +55,7 @@ def run(*arguments: object) -> CommandResult:
     return CommandResult(code, out.getvalue(), err.getvalue())
 
 
-def start_process(*arguments: object, **environment: str) -> "subprocess.Popen[str]":
+def start_process(*arguments: object, **environment: str) -> subprocess.Popen[str]:
     """Start a command as a subprocess, with its standard output and standard error piped."""
     command = [sys.executable, "-m", "gitops_rollout", *map(str, arguments)]
     variables = {**os.environ, **environment}

@@ -84,7 +84,7 @@ def mutate_structure(raw: bytes, rng: random.Random) -> bytes | None:
             inside, key = rng.choice(nested_slots(value))
             inside[key] = rng.choice([*ODD_VALUES, rng.choice(nested_slots(value))[0]])
         return head + gap + json.dumps(value, default=str).encode()
-    except (yaml.YAMLError, ValueError, IndexError, RecursionError, TypeError):
+    except yaml.YAMLError, ValueError, IndexError, RecursionError, TypeError:
         return None
 
 

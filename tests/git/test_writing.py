@@ -1,7 +1,6 @@
 """Writing commits: their content, deterministic IDs, path validation and fast-forward checks."""
 
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from hypothesis import HealthCheck, given
@@ -14,15 +13,13 @@ from gitops_rollout.ports import NewCommit, RefUpdate
 from tests import gitrepo
 from tests.drawn import drawn
 
-T = TypeVar("T")
-
 MAIN = "refs/heads/main"
 names = st.text("aZ0.-_ \"'ü\\ø漢%*$:~\t", min_size=1, max_size=5)
 paths = st.lists(names, min_size=1, max_size=3).map("/".join)
 world = drawn(40, suppress_health_check=[HealthCheck.function_scoped_fixture])
 
 
-def without_invalid_paths(files: dict[str, T]) -> dict[str, T]:
+def without_invalid_paths[T](files: dict[str, T]) -> dict[str, T]:
     """Drop invalid paths, and paths that lie below another file."""
     good = {path: content for path, content in files.items() if is_valid_path(path)}
     return {path: good[path] for path in good if not any(path.startswith(f"{other}/") for other in good)}

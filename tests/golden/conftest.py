@@ -3,11 +3,10 @@
 import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TypeAlias
 
 import pytest
 
-Golden: TypeAlias = Callable[[str, Mapping[str, bytes]], None]
+type Golden = Callable[[str, Mapping[str, bytes]], None]
 
 
 def read_tree(folder: Path) -> dict[str, bytes]:

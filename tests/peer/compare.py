@@ -190,7 +190,7 @@ def ask(tool, case):
             if response.status != 200:
                 return f"status {response.status}"
             answer = json.load(response)
-        except (OSError, HTTPException, ValueError):
+        except OSError, HTTPException, ValueError:
             return "broken"
     if "Paris" not in answer["choices"][0]["message"]["content"]:
         return "wrong"

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable, Iterator
 from itertools import pairwise
-from typing import TypeAlias
 
 import pytest
 from hypothesis import given
@@ -18,7 +17,7 @@ from tests.rollout.support.routed import RoutedStage
 from tests.rollout.support.walk_stages import IMAGES
 from tests.rollout.support.walks import Move, node_of
 
-Going: TypeAlias = Callable[[], RoutedStage]
+type Going = Callable[[], RoutedStage]
 
 TEXT = PAGE.read_text(encoding="utf-8")
 

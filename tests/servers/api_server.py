@@ -56,8 +56,8 @@ class ApiServer:
     """The fake pods that the server reaches through `pods/proxy`."""
     who: str = ""
     """The user to impersonate, if any."""
-    process: "Process | None" = None
-    _idle: "SimpleQueue[HTTPSConnection]" = field(default_factory=SimpleQueue, compare=False, repr=False)
+    process: Process | None = None
+    _idle: SimpleQueue[HTTPSConnection] = field(default_factory=SimpleQueue, compare=False, repr=False)
     """Connections to use again. A TLS handshake costs more than most requests."""
 
     @contextmanager
@@ -94,7 +94,7 @@ class ApiServer:
         finally:
             process.end()
 
-    def passing_for(self, who: str) -> "ApiServer":
+    def passing_for(self, who: str) -> ApiServer:
         """Return a client that impersonates another user."""
         return replace(self, who=who)
 
@@ -180,7 +180,7 @@ class Process:
 
     command: list[str]
     log: Path
-    _running: "subprocess.Popen[bytes] | None" = None
+    _running: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
         with self.log.open("ab") as log:

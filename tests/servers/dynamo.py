@@ -151,7 +151,7 @@ class DynamoPlayer:
         self._made[pod.uid] = name, address
         self.started(RunningPod(name, address, component["type"], labels, pod.uid, main["image"]))
 
-    def started(self, pod: "RunningPod") -> None:
+    def started(self, pod: RunningPod) -> None:
         """Mark a new pod Ready and, if it is a frontend, make it answer probes."""
         self.say(pod, ready=True)
         if pod.type == "frontend":
@@ -160,7 +160,7 @@ class DynamoPlayer:
     def ended(self, name: str) -> None:
         """Hook for subclasses, called before a pod is deleted."""
 
-    def say(self, pod: "RunningPod", *, ready: bool, start: int = 1) -> None:
+    def say(self, pod: RunningPod, *, ready: bool, start: int = 1) -> None:
         """Write a pod's status, as the kubelet does."""
         condition = {"type": "Ready", "status": str(ready), "lastTransitionTime": "2026-01-05T12:00:00Z"}
         container = {
@@ -182,7 +182,7 @@ class DynamoPlayer:
         answer = self.server.ask("PATCH", path, {"status": status}, MERGE)
         assert answer.status == 200, answer.message
 
-    def _said(self, pod: "RunningPod", path: str) -> Any:
+    def _said(self, pod: RunningPod, path: str) -> Any:
         """Answer a probe as a frontend that has found all worker types, or lacks prefill workers."""
         if self.silent:
             return None

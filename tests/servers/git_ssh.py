@@ -57,7 +57,7 @@ async def _listen(host: asyncssh.SSHKey, authorized: Path) -> asyncssh.SSHAccept
     )
 
 
-async def _run_git(process: "asyncssh.SSHServerProcess[bytes]") -> None:
+async def _run_git(process: asyncssh.SSHServerProcess[bytes]) -> None:
     program, *arguments = shlex.split(process.command or "")
     if program not in ("git-upload-pack", "git-receive-pack"):
         process.exit(126)

@@ -9,11 +9,11 @@ import random
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from tests.servers.api_server import ApiServer
 
-Address: TypeAlias = tuple[str, int]
+type Address = tuple[str, int]
 _SECONDS = 0.005
 """The time a pod takes to answer a request."""
 
@@ -35,7 +35,7 @@ class Network:
     loop: asyncio.AbstractEventLoop
     behind: dict[Address, list[Pod]] = field(default_factory=dict)
     _listening: dict[Address, asyncio.Server] = field(default_factory=dict)
-    _open: set["Connection"] = field(default_factory=set)
+    _open: set[Connection] = field(default_factory=set)
 
     def tick(self) -> None:
         """Update the listeners and their pods from the API server."""
@@ -76,10 +76,10 @@ class Network:
         while self._open:
             await asyncio.sleep(0)
 
-    def opened(self, connection: "Connection") -> None:
+    def opened(self, connection: Connection) -> None:
         self._open.add(connection)
 
-    def closed(self, connection: "Connection") -> None:
+    def closed(self, connection: Connection) -> None:
         self._open.discard(connection)
 
 

@@ -9,7 +9,6 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeAlias
 
 from tests.programs import missing
 from tests.servers.ports import reserve_port
@@ -19,9 +18,9 @@ PACKAGE = "prometheus"
 """The Debian package. It includes promtool in Debian 12 and Ubuntu 24.04, but not in Ubuntu 25.10."""
 _SECONDS = 60
 
-Samples: TypeAlias = Iterable[tuple[float, float]]
+type Samples = Iterable[tuple[float, float]]
 """(seconds since 1970, value), in order of time."""
-History: TypeAlias = Mapping[str, Samples]
+type History = Mapping[str, Samples]
 """Samples by series, as `name{label="value"}`."""
 
 

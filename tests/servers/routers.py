@@ -34,7 +34,7 @@ class Engine(ThreadingHTTPServer):
 
     daemon_threads = True
 
-    def __init__(self, revision: str, engines: dict[str, "Engine"]) -> None:
+    def __init__(self, revision: str, engines: dict[str, Engine]) -> None:
         super().__init__(("127.0.0.1", 0), _EngineHandler)
         self.revision, self.engines = revision, engines
         Thread(target=self.serve_forever, daemon=True).start()
@@ -72,7 +72,7 @@ class RouterProcess:
     """A running router, with its ports for requests and for the management API."""
 
     pod: RunningPod
-    running: "subprocess.Popen[str]"
+    running: subprocess.Popen[str]
     requests: int
     control: int
     start: int = 1
@@ -87,7 +87,7 @@ class RoutedPlayer(DynamoPlayer):
     routers: dict[str, RouterProcess] = field(default_factory=dict)
     engines: dict[str, Engine] = field(default_factory=dict)
     workers: dict[str, RunningPod] = field(default_factory=dict)
-    ending: list["subprocess.Popen[str]"] = field(default_factory=list)
+    ending: list[subprocess.Popen[str]] = field(default_factory=list)
 
     def started(self, pod: RunningPod) -> None:
         if pod.type == "frontend":

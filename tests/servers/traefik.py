@@ -79,7 +79,7 @@ def _schemaless_crd(kind: str, version: str) -> object:
     }
 
 
-def _wait_until_listening(port: int, process: "subprocess.Popen[bytes]") -> None:
+def _wait_until_listening(port: int, process: subprocess.Popen[bytes]) -> None:
     end = time.monotonic() + _SECONDS
     while time.monotonic() < end and process.poll() is None:
         with socket.socket() as probe:

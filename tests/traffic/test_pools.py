@@ -1,7 +1,7 @@
 """A revision's pool: its selector, port, name and rendered object."""
 
 from dataclasses import replace
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -40,7 +40,7 @@ IDENTITY = {f"{KTHENA}/name": "chat", f"{KTHENA}/role": "decode", f"{KTHENA}/ent
 REVISION = f"{KTHENA}/revision"
 OURS = "gitops-rollout.io/revision"
 TERMS = replace(resolved_gateway(GATEWAY), port=8000)
-Labels: TypeAlias = dict[str, str]
+type Labels = dict[str, str]
 LABELS = st.dictionaries(st.sampled_from(["track", "app", "tier"]), st.sampled_from(["a", "b"]))
 
 

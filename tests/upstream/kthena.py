@@ -40,7 +40,7 @@ class Release:
     router: Path
 
     @classmethod
-    def from_environment(cls, prefix: str = "KTHENA") -> "Release":
+    def from_environment(cls, prefix: str = "KTHENA") -> Release:
         """Read `prefix`_CHART, _CONTROLLER, _ROUTER and _VERSION, or skip the test."""
         paths = [path_from(f"{prefix}_{part}") for part in ("CHART", "CONTROLLER", "ROUTER")]
         return cls(os.environ[f"{prefix}_VERSION"], *paths)

@@ -66,7 +66,7 @@ class QuerySubject:
     engine: Engine | None = None
     role_revisions: tuple[str, ...] = ()
     exporters: tuple[Exporter, ...] = ()
-    stable: "QuerySubject | None" = None
+    stable: QuerySubject | None = None
     """The stable revision to compare it with, if any."""
     backend: RouterCounter | None = None
     """The counter that a router or gateway may keep for the revision's backend."""

@@ -113,12 +113,12 @@ class Counter:
     names: tuple[str, ...]
     matchers: str = ""
 
-    def where(self, matchers: str) -> "Counter":
+    def where(self, matchers: str) -> Counter:
         """Return a copy with additional label matchers."""
         return Counter(self.names, f"{self.matchers},{matchers}")
 
     @property
-    def histogram_sum(self) -> "Counter":
+    def histogram_sum(self) -> Counter:
         """Return the sum of the observations, if this counter is the buckets of a histogram."""
         return Counter(tuple(f"{name.removesuffix('_bucket')}_sum" for name in self.names), self.matchers)
 

@@ -102,7 +102,7 @@ class Window:
             local = start.astimezone(ZoneInfo(self.tz)).replace(microsecond=0)
             for opening in CronSim(self.cron, local, reverse=reverse):
                 yield opening.astimezone(UTC)
-        except (OverflowError, ValueError):
+        except OverflowError, ValueError:
             return  # beyond the range of datetime
 
     def to_json(self) -> Object:
@@ -110,7 +110,7 @@ class Window:
         return {"cron": self.cron, "duration": format_duration(self.duration), "tz": self.tz}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Window":
+    def from_json(cls, value: Json) -> Window:
         """Parse the output of `to_json`. Raises ValueError if a field is missing or invalid."""
         fields = mapping(value)
         return cls(

@@ -182,7 +182,7 @@ class Check:
         return {name: value for name, value in fields.items() if value is not None}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Check":
+    def from_json(cls, value: Json) -> Check:
         """Parse the output of `to_json`. Raises ValueError if the result is not a valid check."""
         fields = mapping(value)
         return cls(

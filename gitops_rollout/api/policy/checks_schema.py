@@ -198,7 +198,7 @@ class CheckModel(DocumentModel):
         return value
 
     @model_validator(mode="after")
-    def _check_consistent(self) -> "CheckModel":
+    def _check_consistent(self) -> CheckModel:
         check_from_model(self)
         return self
 

@@ -3,12 +3,10 @@
 import dataclasses
 from collections.abc import Callable, Mapping
 from enum import Enum, StrEnum, auto
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from gitops_rollout.api.duration import format_duration, parse_duration
 from gitops_rollout.api.json_values import Json, Object, sequence, text
-
-_Value = TypeVar("_Value")
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -54,7 +52,7 @@ class Weaker(Enum):
     """`weakening` has a function that compares this field."""
 
 
-Ranking: TypeAlias = tuple[StrEnum, ...]
+type Ranking = tuple[StrEnum, ...]
 """The choices of a field, from the weakest to the safest."""
 
 
@@ -69,13 +67,13 @@ class Field:
     stored_default: Json = None
 
 
-Fields: TypeAlias = Mapping[str, Field]
+type Fields = Mapping[str, Field]
 """Fields by the name of their attribute."""
 
 
-def declare(
-    name: str, default: _Value, codec: Codec, weaker: Weaker | Ranking, *, required: bool = False
-) -> _Value:
+def declare[Value](
+    name: str, default: Value, codec: Codec, weaker: Weaker | Ranking, *, required: bool = False
+) -> Value:
     """Return a dataclass field that carries its `Field`."""
     declared = Field(name, default, codec, weaker, required, None if default is None else codec.dump(default))
     return dataclasses.field(default=default, metadata={"declare": declared})

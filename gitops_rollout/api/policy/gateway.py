@@ -65,7 +65,7 @@ class Traffic:
         return fields if self.weight is None else {**fields, "weight": self.weight}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Traffic":
+    def from_json(cls, value: Json) -> Traffic:
         """Parse the output of `to_json`. Raises ValueError for a weight out of range."""
         weight = mapping(value).get("weight")
         number = weight if isinstance(weight, int) and not isinstance(weight, bool) else None
@@ -108,7 +108,7 @@ class Picker:
         return value
 
     @classmethod
-    def from_json(cls, value: Object) -> "Picker":
+    def from_json(cls, value: Object) -> Picker:
         """Parse the output of `to_json`."""
         stored = mapping(value.get("template"))
         template = PickerTemplate(
@@ -142,7 +142,7 @@ class ModelRouting:
         return {**value, "keptServers": {**self.kept_servers}} if self.kept_servers else value
 
     @classmethod
-    def from_json(cls, value: Object) -> "ModelRouting":
+    def from_json(cls, value: Object) -> ModelRouting:
         """Parse the output of `to_json`."""
         kept = {revision: mapping(server) for revision, server in mapping(value.get("keptServers")).items()}
         return cls(
@@ -167,7 +167,7 @@ class _Route:
 _ROUTE_KEYS = ("name", "replaces", "parentRefs", "hostnames", "rules", "metadata", "lastRuleNumber", "idle")
 
 
-def _route_fields(route: "_Route | Gateway") -> dict[str, Any]:
+def _route_fields(route: _Route | Gateway) -> dict[str, Any]:
     return {name: getattr(route, name) for name in _Route.__match_args__}
 
 
@@ -227,14 +227,14 @@ class Gateway:
     """Whether the user wrote `component`. It is not stored."""
 
     @property
-    def routes(self) -> tuple["Gateway", ...]:
+    def routes(self) -> tuple[Gateway, ...]:
         """Return the settings of each generated route. All share the pools and the weights."""
         if not self.more_routes:
             return (self,)
         routes: tuple[_Route | Gateway, ...] = (self, *self.more_routes)
         return tuple(replace(self, more_routes=(), **_route_fields(route)) for route in routes)
 
-    def with_routes(self, routes: Sequence["Gateway"]) -> "Gateway":
+    def with_routes(self, routes: Sequence[Gateway]) -> Gateway:
         """Return a copy with other `routes`. The shared settings stay."""
         more = tuple(_Route(**_route_fields(route)) for route in routes[1:])
         return replace(self, more_routes=more, **_route_fields(routes[0]))
@@ -243,18 +243,18 @@ class Gateway:
     def idle_names(self) -> set[str]:
         return {route.name for route in self.routes if route.is_idle}
 
-    def with_idle(self, names: Collection[str]) -> "Gateway":
+    def with_idle(self, names: Collection[str]) -> Gateway:
         """Return a copy in which exactly these routes are idle."""
         return self.with_routes([replace(route, is_idle=route.name in names) for route in self.routes])
 
-    def activate(self, published: "Gateway | None") -> "Gateway":
+    def activate(self, published: Gateway | None) -> Gateway:
         """Return a copy in which the routes that are published already are not idle."""
         if published is None or not self.idle_names:
             return self
         return self.with_idle(self.idle_names - {route.name for route in published.routes})
 
     @property
-    def gated(self) -> "Gateway":
+    def gated(self) -> Gateway:
         """Return the settings that only a gate changes. The others follow the source at once."""
         ungated = UNGATED_RULE_FIELDS if self.model_routing is None else ()
         routes = []
@@ -320,7 +320,7 @@ class Gateway:
         return value | {key: member for key, member in optional.items() if member}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Gateway":
+    def from_json(cls, value: Json) -> Gateway:
         """Parse the output of `to_json`.
 
         Raises ValueError if the name or the rules are missing, or the backend is unknown. Any other missing

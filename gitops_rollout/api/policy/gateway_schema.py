@@ -4,7 +4,7 @@ An endpoint picker chooses the pod for each request to an InferencePool; both ar
 Inference Extension (GAIE). Class docstrings and field descriptions are copied into the CRDs.
 """
 
-from typing import Annotated, Literal, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, WithJsonSchema, model_validator
 from pydantic.alias_generators import to_camel
@@ -39,7 +39,7 @@ RouteReference = Annotated[str, Field(min_length=1, max_length=317), AfterValida
 
 
 def _check_route_references(value: object) -> object:
-    written = value if isinstance(value, list) else [value]
+    written: list[Any] = value if isinstance(value, list) else [value]
     if not written or not all(isinstance(entry, str) and len(entry) <= 317 for entry in written):
         raise ValueError("write the name of a route, or a list of names")
     kinds, names = zip(*map(parse_route_reference, written), strict=True)

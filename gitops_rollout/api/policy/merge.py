@@ -11,7 +11,7 @@ their gate mode, `deletion` and `routerPolicy` then fall back to safe values, an
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
-from typing import Any, TypeAlias
+from typing import Any
 
 from gitops_rollout.api.policy.fields import reorder
 from gitops_rollout.api.policy.parsing import (
@@ -38,9 +38,9 @@ from gitops_rollout.api.policy.strategy import STOP_FIRST, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 
-Level: TypeAlias = tuple[str, PolicyFields]
+type Level = tuple[str, PolicyFields]
 """One level of precedence: a description of the document, and the fields that it sets."""
-PolicyDocument: TypeAlias = RolloutPolicy | RevisionRollout
+PolicyDocument = RolloutPolicy | RevisionRollout
 LAST_POLICY_STAYS = "the last accepted policy stays in effect. If there is none, no rollout advances"
 _FALLBACK = "built-in, because the documents conflict"
 _EXPLAINED_FIELDS = reorder(

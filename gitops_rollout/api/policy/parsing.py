@@ -7,7 +7,7 @@ fields stay None for `merge_policy` to fill in. Problems have the code UNKNOWN_F
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import ValidationError
 from pydantic.alias_generators import to_camel
@@ -52,8 +52,6 @@ NEEDS_CLUSTER = (
     "settings), or remove {0}"
 )
 NO_AUTOMATIC = NEEDS_CLUSTER.format(GateMode.AUTOMATIC)
-
-_Model = TypeVar("_Model", bound=PolicyModel)
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,7 +199,9 @@ _NESTED_MODELS: Mapping[str, Callable[[Any], Any]] = {
 """The conversion of each field that has a pydantic model of its own."""
 
 
-def _validate_spec(model: type[_Model], document: Object) -> tuple[_Model | None, tuple[Problem, ...]]:
+def _validate_spec[Model: PolicyModel](
+    model: type[Model], document: Object
+) -> tuple[Model | None, tuple[Problem, ...]]:
     raw_spec = document.get("spec")
     if raw_spec is not None and not isinstance(raw_spec, dict):
         return None, (Problem(path="spec", code="POLICY_INVALID", message="expected a mapping"),)

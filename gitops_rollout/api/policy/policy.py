@@ -180,7 +180,7 @@ class Timeouts:
         return dump_fields(TIMEOUT_FIELDS, self)
 
     @classmethod
-    def from_json(cls, value: Json) -> "Timeouts":
+    def from_json(cls, value: Json) -> Timeouts:
         """Parse the output of `to_json`. Raises ValueError for a missing or invalid duration."""
         return cls(**load_fields(TIMEOUT_FIELDS, mapping(value)))
 
@@ -316,7 +316,7 @@ class Policy:
         return dump_fields(POLICY_FIELDS, self)
 
     @classmethod
-    def from_json(cls, value: Json) -> "Policy":
+    def from_json(cls, value: Json) -> Policy:
         """Parse the output of `to_json`.
 
         Raises ValueError if a required field (steps, soak, proof, suspend, deletion, revisionHistoryLimit) is

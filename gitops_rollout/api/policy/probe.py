@@ -107,7 +107,7 @@ class ProbeRequest:
         return {name: value for name, value in fields.items() if value}
 
     @classmethod
-    def from_json(cls, value: Json) -> "ProbeRequest":
+    def from_json(cls, value: Json) -> ProbeRequest:
         """Parse the output of `to_json`. Raises ValueError for an unknown path or a damaged body."""
         fields = mapping(value)
         body = text(fields.get("body"))
@@ -182,7 +182,7 @@ class Probe:
         return {name: value for name, value in fields.items() if value}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Probe":
+    def from_json(cls, value: Json) -> Probe:
         """Parse the output of `to_json`. Raises ValueError for a damaged request or an unknown change."""
         fields = mapping(value)
         renames = map(mapping, sequence(fields.get("renamedModels")))

@@ -66,7 +66,7 @@ class RequestModel(DocumentModel):
         """Accept a body that was pasted as a string."""
         try:
             return json.loads(value) if isinstance(value, str) else value
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise ValueError("write a mapping, or a string with valid JSON") from None
 
     @property
@@ -75,7 +75,7 @@ class RequestModel(DocumentModel):
         return Api(self.path) if self.path else next(inferred, None)
 
     @model_validator(mode="after")
-    def _check_consistent(self) -> "RequestModel":
+    def _check_consistent(self) -> RequestModel:
         if fault := next(_request_faults(self), ""):
             raise ValueError(fault)
         return self

@@ -60,7 +60,7 @@ class RouterSettings:
         }
 
     @classmethod
-    def from_json(cls, value: Json) -> "RouterSettings":
+    def from_json(cls, value: Json) -> RouterSettings:
         """Parse the output of `to_json`. Raises ValueError for an invalid mode or port."""
         fields = mapping(value)
         mode = RouterMode(text(fields.get("mode")))

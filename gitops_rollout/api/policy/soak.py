@@ -1,12 +1,12 @@
 """The field `soak`: a duration, or `Auto` for a soak that ends once its checks are clear."""
 
-from typing import Final, Literal, TypeAlias
+from typing import Final, Literal
 
 from gitops_rollout.api.duration import format_duration, parse_duration_value
 from gitops_rollout.api.policy.fields import Codec
 
 AUTO: Final = "Auto"
-WrittenSoak: TypeAlias = int | Literal["Auto"]
+WrittenSoak = int | Literal["Auto"]
 SHORTEST_AUTO_SECONDS = 120
 FULL_AUTO_SECONDS = 600
 """The length of an `Auto` soak that does not end early."""

@@ -90,7 +90,7 @@ class Capacity:
         return stored
 
     @classmethod
-    def from_json(cls, value: Json) -> "Capacity":
+    def from_json(cls, value: Json) -> Capacity:
         """Parse the output of `to_json`. Raises ValueError for invalid amounts."""
         fields = mapping(value)
         surge = Amount.parse(fields["maxSurge"]) if "maxSurge" in fields else None
@@ -129,7 +129,7 @@ class ReleaseGroup:
         return {"name": self.name, "components": [*self.components]}
 
     @classmethod
-    def from_json(cls, value: Json) -> "ReleaseGroup":
+    def from_json(cls, value: Json) -> ReleaseGroup:
         """Parse the output of `to_json`. Raises ValueError for anything else."""
         fields = mapping(value)
         name, components = text(fields.get("name")), tuple(map(text, sequence(fields.get("components"))))
@@ -155,7 +155,7 @@ class Contract:
             raise ValueError("the ends of an edge are sorted; use Contract.between")
 
     @classmethod
-    def between(cls, end: str, other_end: str, contract: str) -> "Contract":
+    def between(cls, end: str, other_end: str, contract: str) -> Contract:
         """Build the contract of an edge whose ends are given in any order."""
         return cls((min(end, other_end), max(end, other_end)), contract)
 
@@ -169,7 +169,7 @@ class Contract:
         return {"edge": [*self.edge], "contract": self.contract}
 
     @classmethod
-    def from_json(cls, value: Json) -> "Contract":
+    def from_json(cls, value: Json) -> Contract:
         """Parse the output of `to_json`. Raises ValueError for anything else."""
         fields = mapping(value)
         match [*map(text, sequence(fields.get("edge"))), text(fields.get("contract"))]:

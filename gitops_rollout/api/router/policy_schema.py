@@ -40,7 +40,7 @@ class BindingModel(DocumentModel):
         return {role: revision for role, revision in zip(_ROLES, named, strict=True) if revision is not None}
 
     @model_validator(mode="after")
-    def _require_workers(self) -> "BindingModel":
+    def _require_workers(self) -> BindingModel:
         if not self.chooses:
             raise ValueError("a binding must name workerRevision, or prefillRevision and decodeRevision")
         return self

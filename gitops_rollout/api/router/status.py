@@ -70,7 +70,7 @@ class RouterStatus:
         return {name: value for name, value in body.items() if value not in (None, "")}
 
     @classmethod
-    def from_json(cls, value: Json) -> "RouterStatus":
+    def from_json(cls, value: Json) -> RouterStatus:
         """Parse any router's response body. Raises ValueError if it lacks a valid policy version."""
         body = mapping(value)
         version = body.get("policyVersion")

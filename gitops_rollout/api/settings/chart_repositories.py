@@ -46,7 +46,7 @@ class ChartRepositoryModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _check_options(self) -> "ChartRepositoryModel":
+    def _check_options(self) -> ChartRepositoryModel:
         username = (self.username_file, self.username_env)
         password = (self.password_file, self.password_env)
         if all(username) or all(password):

@@ -51,7 +51,7 @@ class CredentialsModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _check_combination(self) -> "CredentialsModel":
+    def _check_combination(self) -> CredentialsModel:
         if (self.username_file and self.username_env) or (self.password_file and self.password_env):
             raise ValueError("a secret comes from a file or from an environment variable, not from both")
         if self.github_app and (self.password_file or self.password_env):
@@ -72,7 +72,7 @@ class WebhooksModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_secret(self) -> "WebhooksModel":
+    def _require_one_secret(self) -> WebhooksModel:
         if bool(self.secret_file) is bool(self.secret_env):
             raise ValueError("name a secretFile or a secretEnv")
         return self
@@ -122,7 +122,7 @@ class SigningModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_key(self) -> "SigningModel":
+    def _require_one_key(self) -> SigningModel:
         if bool(self.ssh_key_file) is bool(self.gpg_key_file):
             raise ValueError("name an sshKeyFile or a gpgKeyFile")
         if self.gpg_passphrase_file and not self.gpg_key_file:
@@ -145,7 +145,7 @@ class SignersModel(StrictModel):
     gpg_keys_file: LocalPath | None = Field(default=None, description="A file with exported public GPG keys.")
 
     @model_validator(mode="after")
-    def _require_signers(self) -> "SignersModel":
+    def _require_signers(self) -> SignersModel:
         if not (self.allowed_signers_file or self.gpg_keys_file):
             raise ValueError("name an allowedSignersFile (SSH), a gpgKeysFile, or both")
         return self

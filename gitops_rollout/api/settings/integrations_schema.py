@@ -47,7 +47,7 @@ class PlaceModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_cluster(self) -> "PlaceModel":
+    def _require_one_cluster(self) -> PlaceModel:
         if self.in_cluster is (self.context is not None) or (self.in_cluster and self.kubeconfig):
             raise ValueError("either name a kubeconfig context or write inCluster: true")
         return self
@@ -78,7 +78,7 @@ class ProbeTlsModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_identity(self) -> "ProbeTlsModel":
+    def _require_identity(self) -> ProbeTlsModel:
         if not (self.ca_file or self.server_name):
             raise ValueError("write caFile, serverName or both; without them no certificate can be verified")
         return self
@@ -114,7 +114,7 @@ class ClusterModel(PlaceModel):
     )
 
     @model_validator(mode="after")
-    def _require_distinct_keys(self) -> "ClusterModel":
+    def _require_distinct_keys(self) -> ClusterModel:
         for name, entries in (("probeKeys", self.probe_keys), ("probeTls", self.probe_tls)):
             if len({(entry.namespace, entry.workload) for entry in entries}) < len(entries):
                 raise ValueError(f"two {name} name the same namespace and workload; keep one")
@@ -202,7 +202,7 @@ class ForgeModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_single_token(self) -> "ForgeModel":
+    def _require_single_token(self) -> ForgeModel:
         if sum(map(bool, (self.token_file, self.token_env, self.github_app))) > 1:
             raise ValueError("set only one of tokenFile, tokenEnv and githubApp")
         return self
@@ -305,7 +305,7 @@ class MetricsModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_single_auth_method(self) -> "MetricsModel":
+    def _require_single_auth_method(self) -> MetricsModel:
         token, username, password = self.secrets
         if any(file and env for file, env in self.secrets):
             raise ValueError("a secret comes from a file or from an environment variable, not from both")
@@ -356,7 +356,7 @@ class NotifyModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_url(self) -> "NotifyModel":
+    def _require_one_url(self) -> NotifyModel:
         if (self.url is None) == (self.url_file is None):
             raise ValueError("name its url, or the urlFile that holds it")
         return self

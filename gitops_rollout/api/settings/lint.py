@@ -8,7 +8,6 @@ the source, such as `knownFields`, are checked in `source.ineffective`.
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from operator import attrgetter
-from typing import Generic, TypeVar
 
 from gitops_rollout.api.json_values import Json, at, sequence
 from gitops_rollout.api.problems import Problem
@@ -27,15 +26,14 @@ from gitops_rollout.api.settings.settings import (
 )
 
 SETTING_INEFFECTIVE, SETTING_CONFLICT = "SETTING_INEFFECTIVE", "SETTING_CONFLICT"
-_Subject = TypeVar("_Subject")
 
 
 @dataclass(frozen=True, slots=True)
-class Rule(Generic[_Subject]):
+class Rule[Subject]:
     """Fields of a pipeline or a receiver, and when to warn about those that are written."""
 
     paths: tuple[str, ...]
-    applies: Callable[[_Subject], object]
+    applies: Callable[[Subject], object]
     message: str
     code: str = SETTING_INEFFECTIVE
 
@@ -229,7 +227,9 @@ def lint_single_pass(settings: Settings, pipeline: Pipeline) -> Iterator[Problem
         yield Problem(pipeline.origin.file, 0, "notify", SETTING_INEFFECTIVE, message)
 
 
-def _apply_rules(rules: Iterable[Rule[_Subject]], subject: _Subject, written: Json) -> Iterator[Problem]:
+def _apply_rules[Subject](
+    rules: Iterable[Rule[Subject]], subject: Subject, written: Json
+) -> Iterator[Problem]:
     for rule in rules:
         for path in rule.paths:
             if at(written, *path.split(".")) and rule.applies(subject):

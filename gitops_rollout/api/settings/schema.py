@@ -221,13 +221,13 @@ class PipelineModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_cluster_for_apply(self) -> "PipelineModel":
+    def _require_cluster_for_apply(self) -> PipelineModel:
         if self.apply and self.cluster is None:
             raise ValueError("apply: true needs a cluster; add `cluster:` to the pipeline")
         return self
 
     @model_validator(mode="after")
-    def _require_separate_branches(self) -> "PipelineModel":
+    def _require_separate_branches(self) -> PipelineModel:
         same = self.source.branch == self.output.branch and same_repository(self.source.url, self.output.url)
         if same:
             raise ValueError(
@@ -236,7 +236,7 @@ class PipelineModel(StrictModel):
         return self
 
     @model_validator(mode="after")
-    def _check_forges(self) -> "PipelineModel":
+    def _check_forges(self) -> PipelineModel:
         list(_forges(self))  # raises for an invalid one
         if self.previews is not None and self.previews.independent_approval:
             raise ValueError("previews.independentApproval: previews are not gates; move it under forge")
@@ -280,7 +280,7 @@ class AuthModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_token_source(self) -> "AuthModel":
+    def _require_one_token_source(self) -> AuthModel:
         if (self.token_file is None) is (self.token_env is None):
             raise ValueError("name either tokenFile or tokenEnv")
         return self
@@ -336,7 +336,7 @@ class SettingsModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _check_cross_field_rules(self) -> "SettingsModel":
+    def _check_cross_field_rules(self) -> SettingsModel:
         if self.interval < 1 or self.timeout < 1:
             raise ValueError("interval and timeout must be at least 1s")
         names = [pipeline.name for pipeline in self.pipelines]
@@ -395,7 +395,7 @@ def read_settings(value: Json, expand_home: Callable[[str], str] | None = None) 
     )
 
 
-def settings_from_urls(source: str, output: str, pipeline: "Object | None" = None) -> Settings:
+def settings_from_urls(source: str, output: str, pipeline: Object | None = None) -> Settings:
     """Build single-pipeline settings from command-line URLs. `pipeline` adds fields as in the file."""
     fields = with_at(pipeline, ("source", "url"), source)
     return read_settings({"pipelines": [with_at(fields, ("output", "url"), output)]})

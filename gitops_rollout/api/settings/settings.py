@@ -166,7 +166,7 @@ class ClusterSettings:
     publish_container_output: bool = False
     """Whether a failed container's last words may appear in Git, pull requests and notifications."""
 
-    def is_same_place(self, other: "ClusterSettings | None") -> bool:
+    def is_same_place(self, other: ClusterSettings | None) -> bool:
         """Return whether both certainly name one cluster. Two contexts may do so too."""
         return other is not None and (self.context, self.kubeconfig) == (other.context, other.kubeconfig)
 

@@ -2,19 +2,17 @@
 
 import re
 from collections.abc import Iterable
-from typing import TypeVar
 
-_Choice = TypeVar("_Choice", bound=str)
 _WORD_BOUNDARY = re.compile(r"[-_ ]|(?<=[a-z])(?=[A-Z])")
 _FLAGS = dict.fromkeys(("true", "yes", "on"), True) | dict.fromkeys(("false", "no", "off"), False)
 
 
-def match_choice(word: str, choices: Iterable[_Choice]) -> _Choice | None:
+def match_choice[Choice: str](word: str, choices: Iterable[Choice]) -> Choice | None:
     """Return the choice that `word` spells, such as `InPlace` for `in-place`; None if there is none."""
     return next((choice for choice in choices if re.fullmatch(choice_pattern(choice), word.strip())), None)
 
 
-def parse_choice(word: str, choices: Iterable[_Choice]) -> _Choice:
+def parse_choice[Choice: str](word: str, choices: Iterable[Choice]) -> Choice:
     """Like `match_choice`, but raise a ValueError that lists the choices."""
     known = tuple(choices)
     choice = match_choice(word, known)

@@ -50,7 +50,7 @@ def parse_instant(text: str) -> datetime:
     try:
         instant = _local_time(match).replace(tzinfo=zone)
         instant.astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ValueError(
             f"the time {written} does not exist; check the day, the hour and the offset"
         ) from None

@@ -86,7 +86,7 @@ class EarlierRun:
                 f"{'; '.join(edits)}. Then run this again"
             )
 
-    def with_files(self, files: Mapping[Path, str]) -> "EarlierRun":
+    def with_files(self, files: Mapping[Path, str]) -> EarlierRun:
         digests = {file: _digest(content) for file, content in files.items()}
         return EarlierRun(self.options, self.digests | digests, self.settings)
 

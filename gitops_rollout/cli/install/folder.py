@@ -44,7 +44,7 @@ def open_folder(path: Path, config: Path) -> InstallFolder:
         )
     try:
         plan = parse_plan((path / PLAN_FILE).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise BadSettings(f"{path} has no readable {PLAN_FILE}, as before version 0.6.0. {remedy}") from None
     settings = mapping(read_settings_document(config))
     if digest_layout(settings) != plan.layout:

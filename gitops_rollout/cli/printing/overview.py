@@ -42,7 +42,7 @@ class Line:
     """A second line."""
     is_observed: bool = True
     """Whether its pods were read."""
-    group: tuple["Line", ...] = ()
+    group: tuple[Line, ...] = ()
     """The lines of the same workload in all connected pipelines, in rollout order."""
 
     @property

@@ -10,7 +10,6 @@ The inventory, stored in the cluster, has one record per folder, which lists the
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
-from typing import TypeVar
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
@@ -47,7 +46,6 @@ ObjectAction = Callable[
     [Applier, PublishedManifest, messages.MessageSubject, ApplyContext], PreparedApply | Problem
 ]
 """`dry_run_object` or `adopt_object`."""
-_Written = TypeVar("_Written")
 
 
 class AdoptionEffect(Enum):
@@ -158,7 +156,7 @@ def _record_owned(
     return _require(cluster.keep(replace(record, tree="", items=tuple(items.values())))) if new else record
 
 
-def _require(written: _Written | None) -> _Written:
+def _require[Written](written: Written | None) -> Written:
     """Return the result of a compare-and-swap; raise Refused if it lost the race."""
     if written is None:
         raise Refused("another process has changed the inventory meanwhile: run the command again")

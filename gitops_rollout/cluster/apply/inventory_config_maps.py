@@ -84,7 +84,7 @@ def read_record(config_map: Object) -> InventoryRecord:
     try:
         entries: Json = json.loads(text(data.get("items")))
         items = tuple(_parse_item(entry) for entry in sequence(entries))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return InventoryRecord(folder, resource_version=version, owner=owner)
     return InventoryRecord(
         folder,

@@ -38,7 +38,7 @@ class Inventory:
         """Return the record of a folder, or an empty one."""
         return self.records.get(folder, InventoryRecord(folder, owner=self.owner.id))
 
-    def save(self, cluster: Applier) -> "Inventory | None":
+    def save(self, cluster: Applier) -> Inventory | None:
         """Register the owner and store the migration; None if another process wrote first.
 
         The new record is written before the old one shrinks, so a crash loses no item.

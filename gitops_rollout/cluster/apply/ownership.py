@@ -45,7 +45,7 @@ class Owner:
     resource_version: str = ""
     """The resourceVersion of its ConfigMap; empty until it is registered."""
 
-    def continues(self, earlier: "Owner", in_history: Callable[[str], bool]) -> bool:
+    def continues(self, earlier: Owner, in_history: Callable[[str], bool]) -> bool:
         """Return whether this is the same output as `earlier`.
 
         The URL recognises a renamed pipeline or a rewritten branch. The history recognises another URL.

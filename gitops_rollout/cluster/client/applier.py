@@ -249,7 +249,7 @@ def _parse_refusal(error: DynamicApiError) -> Refusal:
     """Parse an error response, which may be malformed, into a refusal."""
     try:
         status = mapping(json.loads(error.body or ""))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return Refusal(f"it answers with {error.status}")
     causes = [mapping(cause) for cause in sequence(at(status, "details", "causes"))]
     conflicts = tuple(

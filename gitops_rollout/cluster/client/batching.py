@@ -7,7 +7,6 @@ thousands of requests. Each list is a snapshot, and is discarded at the end of t
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
@@ -18,9 +17,9 @@ from gitops_rollout.ports import Admission, Cluster
 MAX_SINGLE_REQUESTS = 20
 """How many requests for one kind are sent individually before the whole kind is listed."""
 
-_Query: TypeAlias = tuple[str, str, tuple[str, ...]]
+type _Query = tuple[str, str, tuple[str, ...]]
 """The API version, the kind, and the label keys that its objects are selected by."""
-_Index: TypeAlias = Mapping[tuple[str, ...], tuple[Object, ...]]
+type _Index = Mapping[tuple[str, ...], tuple[Object, ...]]
 """Objects indexed by namespace and the values of those labels. Without labels, by namespace and name too."""
 
 _OWNED_PODS: _Query = ("v1", "Pod", (OWNER_LABEL,))

@@ -73,7 +73,7 @@ class _Discoverer(LazyDiscoverer):
     def _may_serve(self, path: str, kind: str) -> bool:
         try:
             listed = self.client.request("get", path)
-        except (NotFoundError, ServiceUnavailableError):  # discovery takes both for "no kinds"
+        except NotFoundError, ServiceUnavailableError:  # discovery takes both for "no kinds"
             return False
         except DynamicApiError:
             return True  # a proxy may refuse paths that discovery would not request
@@ -175,7 +175,7 @@ def load_client_configuration(settings: ClusterSettings) -> Configuration:
         raise ClusterUnavailable("the credential plugin timed out") from None
 
 
-def _load_into_future(future: "Future[Configuration]", settings: ClusterSettings) -> None:
+def _load_into_future(future: Future[Configuration], settings: ClusterSettings) -> None:
     try:
         future.set_result(_load_configuration(settings))
     # re-raised in the waiting thread
@@ -218,7 +218,7 @@ def api_errors(what: str) -> Iterator[None]:
         raise ClusterUnavailable(f"it answers with {error.status}") from None
     except (HTTPError, OSError) as error:
         raise ClusterUnavailable(f"it does not answer ({type(error).__name__})") from None
-    except (ValueError, AttributeError, KeyError, TypeError):
+    except ValueError, AttributeError, KeyError, TypeError:
         raise ClusterUnavailable("its response is not from an API server") from None
 
 

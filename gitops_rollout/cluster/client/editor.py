@@ -22,7 +22,7 @@ class KubernetesEditor(KubernetesCluster):
                     field_manager=manager,
                     serialize=False,
                 )
-            except (ConflictError, NotFoundError):
+            except ConflictError, NotFoundError:
                 return False
             response.drain_conn()
         return True

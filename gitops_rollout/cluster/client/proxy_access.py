@@ -17,7 +17,7 @@ def load_pod_proxy(settings: ClusterSettings, namespace: str) -> PodProxy | None
         tls = ssl.create_default_context(cafile=config.ssl_ca_cert)
         if config.cert_file:
             tls.load_cert_chain(config.cert_file, config.key_file)
-    except (BadSettings, ClusterUnavailable, OSError):
+    except BadSettings, ClusterUnavailable, OSError:
         return None
     if not config.verify_ssl:
         tls.check_hostname = False

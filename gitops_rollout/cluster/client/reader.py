@@ -43,7 +43,7 @@ class KubernetesCluster:
         self._versions_only = False
         self._crd_outlines = CacheFile(folder / "crd-outlines.json", dict[str, dict[str, Any]])
 
-    def versions_only(self) -> "KubernetesCluster":
+    def versions_only(self) -> KubernetesCluster:
         """Return a view on the same connection whose objects have no more than their metadata."""
         view = copy(self)
         view._versions_only = True
@@ -171,7 +171,7 @@ def _parse_json(raw: bytes | str) -> Json:
     """Parse a response; None if it is not JSON, such as the plain `ok` of a health check."""
     try:
         value: Json = json.loads(raw)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value
 

@@ -44,7 +44,7 @@ class KubernetesWatch:
         self._on_pod = on_pod
         self._settings, self._folder, self._silence_timeout = settings, folder, silence_timeout
 
-    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool, None, None]:
+    def changes(self, api_version: str, kind: str, label: str = "") -> Generator[bool]:
         """Yield True for each change of a kind in any namespace, and False for each bookmark, forever.
 
         `label` is a label selector. Raises ClusterUnavailable, also if the connection goes silent.

@@ -30,12 +30,12 @@ class ControllerVersions:
     is_cached: bool = False
 
     @classmethod
-    def read(cls, path: Path) -> "ControllerVersions":
+    def read(cls, path: Path) -> ControllerVersions:
         """Load the cache file. A missing or damaged file counts as empty."""
         stored = CacheFile(path, _Stored).load() or {}
         return cls(path, stored.get("kthena", ()), is_cached="kthena" in stored)
 
-    def detect(self, pipeline: Pipeline, observer: ClusterObserver) -> "ControllerVersions":
+    def detect(self, pipeline: Pipeline, observer: ClusterObserver) -> ControllerVersions:
         """Read the live CRD unless a result is cached, so that losing the cache changes no plan."""
         kind = kind_named("ModelServing")
         if self.is_cached or kind is None:

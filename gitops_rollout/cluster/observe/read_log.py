@@ -6,7 +6,7 @@ observation would be made from the same objects.
 
 import hashlib
 import json
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 from uuid import uuid4
 
 from gitops_rollout.api.json_values import Json, Object, mapping
@@ -27,7 +27,7 @@ class Read(NamedTuple):
     path: str = ""
 
 
-ReadLog: TypeAlias = list[tuple[Read, str]]
+type ReadLog = list[tuple[Read, str]]
 """Reads in the order in which they were made, each with the version of its answer."""
 
 

@@ -1,7 +1,6 @@
 """Result types for cluster reads, which distinguish "does not exist" from "could not be read"."""
 
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Object
 
@@ -13,7 +12,7 @@ class Unreadable:
     why: str
 
 
-Live: TypeAlias = Object | Unreadable | None
+type Live = Object | Unreadable | None
 """The result of a get: the object, None if it does not exist, or `Unreadable`."""
-Listed: TypeAlias = tuple[Object, ...] | Unreadable
+type Listed = tuple[Object, ...] | Unreadable
 """The result of a list: the objects, or `Unreadable`."""

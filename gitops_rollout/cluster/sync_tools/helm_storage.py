@@ -33,7 +33,7 @@ def read_release_objects(
         # Helm encodes the release once more than a Secret does.
         release = json.loads(gzip.decompress(b64decode(b64decode(text(at(secret, "data", "release"))))))
         values = [mapping(value) for value in yaml.load_all(text(at(release, "manifest")), yaml.BaseLoader)]
-    except (NotReadable, ValueError, OSError, EOFError, zlib.error, yaml.YAMLError):
+    except NotReadable, ValueError, OSError, EOFError, zlib.error, yaml.YAMLError:
         return None
     objects = {}
     for value in filter(None, values):

@@ -109,7 +109,7 @@ class SyncTools:
     """Those that are known to be the workloads' cluster, besides that of the output's syncers."""
 
     @classmethod
-    def unreachable(cls, why: str) -> "SyncTools":
+    def unreachable(cls, why: str) -> SyncTools:
         return cls({}, unreadable=dict.fromkeys(API_VERSIONS, why), outage=why)
 
     @cached_property

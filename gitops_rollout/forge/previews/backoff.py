@@ -33,7 +33,7 @@ class PreviewBackoff:
     by_number: dict[int, PreviewFailure] = field(default_factory=dict)
 
     @classmethod
-    def read(cls, path: Path) -> "PreviewBackoff":
+    def read(cls, path: Path) -> PreviewBackoff:
         """Read the cache file. A missing or damaged file is treated as empty."""
         rows = CacheFile(path, _Stored).load() or {}
         return cls(path, {number: PreviewFailure(*row) for number, row in rows.items()})

@@ -49,7 +49,7 @@ def simulate_rollout(
             upstream=UpstreamSettings(pipeline.relaxed_rules, dynamo_version=pipeline.dynamo_version),
         )
         run = run_simulation(source, NO_FAULTS)
-    except (NotPlayable, BadSettings):
+    except NotPlayable, BadSettings:
         return None
     kthena = f"Kthena {pipeline.kthena or LATEST_KTHENA}" if workload.key.kind == MODEL_SERVING.kind else ""
     controller = kthena or (f"Dynamo ({pipeline.dynamo})" if pipeline.dynamo else "Dynamo")

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 from urllib.parse import urlencode
 
 from requests import Session
@@ -40,9 +40,9 @@ _RESERVE = 600
 _SURROGATE_ESCAPE = re.compile(rb"\\u[dD][89a-fA-F]")
 _SECONDARY_RATE_LIMIT = re.compile(r"secondary.rate.limit", re.IGNORECASE)
 
-Body: TypeAlias = Mapping[str, object] | None
-AuthHeaders: TypeAlias = Callable[[str], Mapping[str, str]]
-Query: TypeAlias = Mapping[str, str | int]
+type Body = Mapping[str, object] | None
+type AuthHeaders = Callable[[str], Mapping[str, str]]
+type Query = Mapping[str, str | int]
 _NO_QUERY: Query = {}
 _DEFAULT_HEADERS = {
     "User-Agent": "gitops-rollout",
@@ -183,7 +183,7 @@ def _parse_body(status: int, raw: bytes) -> Json:
         if _SURROGATE_ESCAPE.search(raw):
             return cast(Json, json.loads(json.dumps(value, ensure_ascii=False).encode("utf-8", "replace")))
         return value
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         if 200 <= status < 300:
             raise ForgeUnavailable("its response is truncated, or is not from a forge") from None
         return None

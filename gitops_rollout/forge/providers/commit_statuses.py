@@ -34,5 +34,5 @@ def _reported_at(status: Object) -> datetime:
     timestamp = text(status.get("finished_at") or status.get("created_at"))
     try:
         return datetime.fromisoformat(timestamp).astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return datetime.fromtimestamp(0, UTC)

@@ -56,7 +56,7 @@ class AppToken:
             if (asked_at := self.clock()) >= min(self._renew_at, self._expires_at):
                 try:
                     self._token = self._request_token()
-                except (CredentialsRefused, RemoteUnavailable):
+                except CredentialsRefused, RemoteUnavailable:
                     if self.clock() >= self._expires_at:
                         raise
                     self._renew_at = self.clock() + _RETRY_AFTER_SECONDS
@@ -114,7 +114,7 @@ class _AppJwt:
             rs256 = jwt.get_algorithm_by_name("RS256")
             key = rs256.to_jwk(rs256.prepare_key(Path(self.app.key_file).read_bytes()), as_dict=True)
             return jwt.encode(claims, jwt.PyJWK(key, "RS256"), algorithm="RS256")
-        except (OSError, ValueError, AttributeError, jwt.PyJWTError):  # a public key cannot sign
+        except OSError, ValueError, AttributeError, jwt.PyJWTError:  # a public key cannot sign
             raise CredentialsRefused(f"{self.app.key_file} holds no private key of an App (PEM)") from None
 
 

@@ -31,7 +31,7 @@ class OpenRequests:
         parsed: Sequence[PullRequest],
         list_open: Callable[[], Iterable[PullRequest]],
         now: float,
-    ) -> "OpenRequests":
+    ) -> OpenRequests:
         """Apply the page of the last updated pull requests, or list all if it may leave out an update."""
         moments = (parse_time(text(at(item, "updated_at"))) for item in page)
         updates = [moment.timestamp() for moment in moments if moment is not None] or [now]

@@ -42,7 +42,7 @@ class Authors:
     logins: frozenset[str] = frozenset()
     unknown_addresses: frozenset[str] = frozenset()
 
-    def __or__(self, other: "Authors") -> "Authors":
+    def __or__(self, other: Authors) -> Authors:
         return Authors(self.logins | other.logins, self.unknown_addresses | other.unknown_addresses)
 
 

@@ -19,7 +19,7 @@ class ReviewerRecord:
     refused: frozenset[str] = frozenset()
 
     @classmethod
-    def read(cls, body: str) -> "ReviewerRecord":
+    def read(cls, body: str) -> ReviewerRecord:
         """Read the record at the end of a body."""
         match = _RECORD.search(body)
         return cls(frozenset(match[1].split()), frozenset(match[2].split())) if match else cls()

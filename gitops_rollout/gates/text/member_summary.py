@@ -44,7 +44,7 @@ def read_member_summary(message: str, name: str) -> MemberSummary:
         if trailer == SUMMARY_TRAILER:
             try:
                 return MemberSummary(**json.loads(value))
-            except (ValueError, TypeError):
+            except ValueError, TypeError:
                 break
     return _read_prose(message, name)
 

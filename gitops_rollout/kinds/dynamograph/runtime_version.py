@@ -7,7 +7,6 @@ includes it in the worker hash, and endpoint pickers (type `epp`) no longer take
 
 import re
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, text
 from gitops_rollout.api.problems import Problem
@@ -17,7 +16,7 @@ from gitops_rollout.kinds.validation.upstream import webhook_rule
 from gitops_rollout.kinds.values import problem
 
 _VERSION_PATTERN = re.compile(r"v?(\d+)\.(\d+)\.(\d+)([-+._].*)?", re.ASCII)
-Version: TypeAlias = tuple[int, int, int]
+type Version = tuple[int, int, int]
 _HASHED_SINCE = (1, 5, 0)
 """The first runtime whose version the operator includes in its hash."""
 _NATIVE_PICKER_SINCE = (1, 5, 0)

@@ -52,14 +52,14 @@ class PodPorts:
     """The ports that the controller adds, by name."""
 
     @classmethod
-    def of(cls, value: Json, endpoint: Endpoint | None) -> "PodPorts":
+    def of(cls, value: Json, endpoint: Endpoint | None) -> PodPorts:
         """Read a component of a workload."""
         found = find_fields(value, ("containers", "initContainers"))
         containers = [each for name, listed in found for each in list_running_containers({name: listed})]
         return cls(containers, _list_implied(endpoint))
 
     @classmethod
-    def of_pod(cls, pod: Object, template: Json, endpoint: Endpoint | None) -> "PodPorts":
+    def of_pod(cls, pod: Object, template: Json, endpoint: Endpoint | None) -> PodPorts:
         """A listed pod has few fields, but among them the ports that a controller or a webhook has added."""
         written = {text(each.get("name")): each for each in list_running_containers(at(template, "spec"))}
         live = list_running_containers(pod.get("spec"))

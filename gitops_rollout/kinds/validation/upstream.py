@@ -16,7 +16,7 @@ rely on it.
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import wraps
-from typing import NamedTuple, ParamSpec
+from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
@@ -25,7 +25,6 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.protocol import CheckResult
 from gitops_rollout.semantics.crd_schema import Schema
 
-_Arguments = ParamSpec("_Arguments")
 _RELAXED = "only a warning, because of the relaxed rule"
 _CRD_MAY_DIFFER = "If your CRD allows it"
 _HOW = "`relaxedRules`, --relax-rule"
@@ -57,14 +56,14 @@ def check_enum(path: str, value: Json, allowed: Collection[str]) -> Iterator[Pro
         yield schema_problem(path, "ENUM", f'"{value}" is not one of {", ".join(filter(None, allowed))}')
 
 
-def webhook_rule(
+def webhook_rule[**Arguments](
     versions: Container[str] | None = None,
-) -> Callable[[Callable[_Arguments, Iterable[Problem]]], Callable[_Arguments, Iterator[Problem]]]:
+) -> Callable[[Callable[Arguments, Iterable[Problem]]], Callable[Arguments, Iterator[Problem]]]:
     """Decorate a rule so that each of its problems is a `webhook_problem`, unless it is marked already."""
 
-    def decorate(rule: Callable[_Arguments, Iterable[Problem]]) -> Callable[_Arguments, Iterator[Problem]]:
+    def decorate(rule: Callable[Arguments, Iterable[Problem]]) -> Callable[Arguments, Iterator[Problem]]:
         @wraps(rule)
-        def marked_rule(*args: _Arguments.args, **kwargs: _Arguments.kwargs) -> Iterator[Problem]:
+        def marked_rule(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Iterator[Problem]:
             for finding in rule(*args, **kwargs):
                 if isinstance(finding, UpstreamProblem):
                     yield finding
@@ -93,7 +92,7 @@ class UpstreamRules:
     assumed_because: str = ""
     """Why `version` is only an assumption, such as "`dynamoVersion` is not set"; empty if it is known."""
 
-    def for_version(self, version: str | None) -> "UpstreamRules":
+    def for_version(self, version: str | None) -> UpstreamRules:
         return replace(self, version=version)
 
     def resolve(self, problems: Iterable[Problem]) -> Findings:

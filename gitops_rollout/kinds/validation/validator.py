@@ -7,7 +7,7 @@ All rules run, so that users see every problem at once. A valid document is then
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
@@ -33,25 +33,22 @@ class NamedDocument(Protocol):
     def name(self) -> str: ...
 
 
-_Document = TypeVar("_Document", bound=NamedDocument)
-
-
 @dataclass(frozen=True, slots=True)
-class Validator(Generic[_Document]):
+class Validator[Document: NamedDocument]:
     """The validation rules of one kind, and the functions that split a valid document."""
 
     kind: str
     noun: str
     """The kind as it appears in messages, such as "a graph"."""
     api_versions: tuple[str, ...]
-    error_rules: tuple[Callable[[_Document], Iterator[Problem]], ...]
+    error_rules: tuple[Callable[[Document], Iterator[Problem]], ...]
     """Rules whose problems reject the document. All of them run, in order."""
-    warning_rules: tuple[Callable[[_Document], Iterator[Problem]], ...]
+    warning_rules: tuple[Callable[[Document], Iterator[Problem]], ...]
     source_text: Callable[[Object], Object]
     controls_of: Callable[[Object], Object]
-    schema_rule: Callable[[_Document], Iterator[Problem]]
+    schema_rule: Callable[[Document], Iterator[Problem]]
     """Validation against the bundled CRD. A problem is dropped if a rule already reported its path."""
-    excusable_rules: tuple[Callable[[_Document], Iterator[Problem]], ...] = ()
+    excusable_rules: tuple[Callable[[Document], Iterator[Problem]], ...] = ()
     """Rules whose errors the workload's policy may waive. The policy is not known at this point."""
     known_fields: Collection[str] = ()
     """Extra fields that the cluster's CRD has and the bundled one lacks, as paths without list indexes."""
@@ -61,7 +58,7 @@ class Validator(Generic[_Document]):
     """Fields of `spec` that the kind's rules validate, because no released CRD has them."""
 
     def check(
-        self, document: _Document, value: Object, typed: CanonicalResult, default_namespace: str
+        self, document: Document, value: Object, typed: CanonicalResult, default_namespace: str
     ) -> CheckResult:
         """Validate a document and split it if it is valid.
 
@@ -90,7 +87,7 @@ class Validator(Generic[_Document]):
             return CheckResult(None, tuple(excusable), tuple(warnings), spec)
         return CheckResult(spec, (), tuple(warnings))
 
-    def _check_schema(self, document: _Document, value: Object) -> Findings:
+    def _check_schema(self, document: Document, value: Object) -> Findings:
         """Validate the spec against the installed CRD, or else against the bundled one."""
         schemas, api_version = self.upstream.schemas, text(value.get("apiVersion"))
         found: Iterable[Problem]

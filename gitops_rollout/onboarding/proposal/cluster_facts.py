@@ -37,7 +37,7 @@ class ClusterFacts:
     _version: str = ""
     """The API server's, such as v1.33.2-eks-1234."""
 
-    def with_sync_objects(self, other: "ClusterFacts") -> "ClusterFacts":
+    def with_sync_objects(self, other: ClusterFacts) -> ClusterFacts:
         """Take the objects of Flux and Argo CD from the cluster in which they run."""
         own = (value for value in self.objects if not is_sync_tool_object(value))
         return replace(self, objects=(*own, *filter(is_sync_tool_object, other.objects)))

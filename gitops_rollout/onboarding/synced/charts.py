@@ -138,7 +138,7 @@ class ReleaseWriter:
         source: Built | None,
         *,
         _neighbours: Sequence[str] = (),
-        _reference: "Object | None" = None,
+        _reference: Object | None = None,
     ) -> str:
         """Return the content of a ChartRelease at `path`, which `pipeline` reads. Raises NotReleased."""
         key = key_of(origin.value)

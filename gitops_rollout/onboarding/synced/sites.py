@@ -49,7 +49,7 @@ class Inventory(ChartRenderer):
     """The targets of one side of a comparison, with or without a sync object."""
 
     def __init__(
-        self, reader: SideReader, location: Location, url: str, other: "Inventory | None" = None
+        self, reader: SideReader, location: Location, url: str, other: Inventory | None = None
     ) -> None:
         """The builds of the `other` side are reused."""
         files = SourceFiles(location.tree, location.commit, {}, reader.cache, reader.settings.limits)

@@ -240,7 +240,7 @@ class Takeover:
         as_it_is = Take((target.folder,))
         try:
             take = (writer.take_whole if is_whole else writer.separate)(None if has_release else namespace)
-        except (NotReproduced, NotBuilt):
+        except NotReproduced, NotBuilt:
             if has_release or not is_whole:
                 raise
             return as_it_is  # the review of the hand-over names the fields that are missing

@@ -44,19 +44,19 @@ class Target:
     """The file that declares or generates it; empty if only the cluster has it."""
     source: Object
     folder: str
-    parent: "Target | None" = None
+    parent: Target | None = None
 
     @property
     def title(self) -> str:
         return title_of(self.syncer)
 
     @property
-    def lineage(self) -> list["Target"]:
+    def lineage(self) -> list[Target]:
         """Itself and its parents, the outermost last."""
         return [self, *(self.parent.lineage if self.parent else ())]
 
     @property
-    def chart_parents(self) -> list["Target"]:
+    def chart_parents(self) -> list[Target]:
         """The chart that renders its sync object, the chart that renders that one's, and so on."""
         return list(takewhile(lambda parent: parent.is_chart, self.lineage[1:]))
 

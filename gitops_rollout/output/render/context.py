@@ -25,6 +25,6 @@ class RenderContext:
         """Return the published file of an object, or None if its sequence number may not be reused."""
         return None if path in self.stale_paths else self.published_files.get(path)
 
-    def for_strategy_of(self, state: State) -> "RenderContext":
+    def for_strategy_of(self, state: State) -> RenderContext:
         """Return a copy whose `kind` is specialised for the rollout strategy of `state`."""
         return replace(self, kind=self.kind.under(state.strategy))

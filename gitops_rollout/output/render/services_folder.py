@@ -38,7 +38,7 @@ class SyncCheck:
     """The Services that have yet to move. Later passes may skip their workloads."""
 
     @classmethod
-    def parse(cls, raw: bytes) -> "SyncCheck":
+    def parse(cls, raw: bytes) -> SyncCheck:
         metadata = read_object(raw).get("metadata")
         waiting = text(at(metadata, "annotations", _WAITING)).split()
         return cls(text(at(metadata, "name")), text(at(metadata, "annotations", _SINCE)), waiting)
@@ -58,7 +58,7 @@ class MovePatches:
     by_name: dict[str, Object] = field(default_factory=dict)
 
     @classmethod
-    def parse(cls, kustomization: bytes) -> "MovePatches":
+    def parse(cls, kustomization: bytes) -> MovePatches:
         entries = filter(_is_move_patch, sequence(read_object(kustomization).get("patches")))
         patches = (read_object(text(at(entry, "patch")).encode()) for entry in entries)
         return cls({text(at(patch, "metadata", "name")): patch for patch in patches})

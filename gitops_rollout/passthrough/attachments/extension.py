@@ -111,7 +111,7 @@ def read_added_targets(published: Object) -> list[AddedTarget]:
     try:
         records = json.loads(text(at(published, "metadata", "annotations", ADDED_TARGETS)) or "[]")
         return [_adapter().validate_python(record) for record in sequence(records)]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []
 
 

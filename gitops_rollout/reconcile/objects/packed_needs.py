@@ -38,7 +38,7 @@ class PackedNeeds(Mapping[WorkloadKey, WorkloadNeeds | None]):
     def __len__(self) -> int:
         return len(self._packed)
 
-    def only(self, keys: Collection[WorkloadKey]) -> "PackedNeeds":
+    def only(self, keys: Collection[WorkloadKey]) -> PackedNeeds:
         return PackedNeeds(
             {key: packed for key, packed in self._packed.items() if key in keys}, self._dictionary
         )

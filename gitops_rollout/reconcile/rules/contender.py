@@ -31,7 +31,7 @@ class GpuDemand:
     """Empty for a resource claim."""
     node_labels: tuple[tuple[str, str], ...]
 
-    def overlaps(self, other: "GpuDemand") -> bool:
+    def overlaps(self, other: GpuDemand) -> bool:
         theirs = dict(other.node_labels)
         may_share_nodes = all(theirs.get(label, value) == value for label, value in self.node_labels)
         return self.resource == other.resource and may_share_nodes
@@ -56,7 +56,7 @@ class Contender:
     pods: tuple[ObservedPod, ...] = ()
 
     @classmethod
-    def from_plan(cls, key: WorkloadKey, before: State | None, after: State, plan: Progress) -> "Contender":
+    def from_plan(cls, key: WorkloadKey, before: State | None, after: State, plan: Progress) -> Contender:
         """Describe a rollout by the plan that it gets without a hold. The caller adds `demands`."""
         resumes = bool(before and before.is_postponed and after.postponed and not after.is_postponed)
         waits = plan.seen.capacity_waits.values()

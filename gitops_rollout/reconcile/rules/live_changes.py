@@ -111,7 +111,7 @@ def _why_traffic_stays(watch: Watch, state: State) -> str:
     return "" if all(ready.values()) else "stable has no ready replica"
 
 
-def _why_pods_go(kind: Kind, state: State, stable: Iterable["_Object"]) -> str:
+def _why_pods_go(kind: Kind, state: State, stable: Iterable[_Object]) -> str:
     """Return an obstacle if the live partition is 0: the controller will replace all pods of stable."""
     if state.graphs or state.candidate is None:
         return ""

@@ -99,7 +99,7 @@ def _list_blocked_rounds(contenders: Sequence[Contender], now: datetime) -> list
 
 
 def _announce_freed_room(
-    queue: "_SchedulerQueue",
+    queue: _SchedulerQueue,
     contenders: Sequence[Contender],
     freeing: Sequence[Contender],
     spare: Mapping[WorkloadKey, Sequence[Object]],
@@ -160,7 +160,7 @@ def _has_yielded_in_vain(canary: Contender, spare: Sequence[Object], helped: set
 
 
 def _choose_canaries(
-    queue: "_SchedulerQueue", leaving: list[Contender], canaries: list[Contender]
+    queue: _SchedulerQueue, leaving: list[Contender], canaries: list[Contender]
 ) -> list[Contender]:
     """Return only as many canaries as help, and prefer those that rank last."""
     canaries = sorted(canaries, key=lambda canary: canary.rank, reverse=True)

@@ -50,7 +50,7 @@ class Outage:
     knows_output: bool = False
     """Whether a commit of the output was known, so that `watched` has every candidate."""
 
-    def with_findings(self, findings: Mapping[str, Watched]) -> "Outage":
+    def with_findings(self, findings: Mapping[str, Watched]) -> Outage:
         """A watch that ran beside another does not drop that one's verdict."""
         watched = dict(self.watched)
         for key, found in findings.items():

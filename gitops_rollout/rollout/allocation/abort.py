@@ -66,7 +66,7 @@ class Step:
     partition: Partition = Partition.KEEP
     remarks: tuple[Remark, ...] = ()
 
-    def remark(self, remark: Remark) -> "Step":
+    def remark(self, remark: Remark) -> Step:
         return replace(self, remarks=(*self.remarks, remark))
 
 

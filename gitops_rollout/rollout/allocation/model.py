@@ -203,14 +203,14 @@ class Allocation:
     def sizes(self, name: str) -> Sizes:
         return Sizes(self.stable.wanted.get(name, 0), self.candidate.wanted.get(name, 0))
 
-    def at_weight(self, weight: int) -> "Allocation":
+    def at_weight(self, weight: int) -> Allocation:
         return replace(self, route=replace(self.route, weight=weight))
 
-    def with_candidate(self, replicas: Counts) -> "Allocation":
+    def with_candidate(self, replicas: Counts) -> Allocation:
         """Return the allocation in which the candidate has these replicas, all of them ready."""
         return replace(self, candidate=replace(self.candidate, published=replicas, ready=replicas))
 
-    def with_stable(self, replicas: Counts) -> "Allocation":
+    def with_stable(self, replicas: Counts) -> Allocation:
         """Return the allocation in which stable has these replicas, all of them ready."""
         return replace(self, stable=replace(self.stable, published=replicas, ready=replicas))
 
@@ -282,7 +282,7 @@ class Move:
         weight: int | None = None,
         stable: Counts | None = None,
         candidate: Counts | None = None,
-    ) -> "Move":
+    ) -> Move:
         """Build a move that keeps everything which is not named."""
         return cls(
             action,

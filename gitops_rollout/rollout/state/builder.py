@@ -49,21 +49,21 @@ class PlanBuilder:
     room: RoomUse = NO_ROOM_USE
     """The effect of a gate that was taken, with or without a merge."""
 
-    def note(self, code: str, message: str) -> "PlanBuilder":
+    def note(self, code: str, message: str) -> PlanBuilder:
         """Add a message for the user. Notes never affect a decision."""
         return replace(self, notes=(*self.notes, Problem(code=code, message=message)))
 
-    def with_state(self, **changes: Unpack[StateChanges]) -> "PlanBuilder":
+    def with_state(self, **changes: Unpack[StateChanges]) -> PlanBuilder:
         """Replace fields of the state."""
         return replace(self, state=replace(self.state, **changes))
 
-    def with_published(self, **changes: Unpack[PublishedChanges]) -> "PlanBuilder":
+    def with_published(self, **changes: Unpack[PublishedChanges]) -> PlanBuilder:
         """Replace fields of `state.published`. A new weight ends a diversion."""
         if "weight" in changes:
             changes.setdefault("diverted", 0)
         return self.with_state(published=replace(self.state.published, **changes))
 
-    def with_partition(self, partition: Thresholds, lowest: Thresholds) -> "PlanBuilder":
+    def with_partition(self, partition: Thresholds, lowest: Thresholds) -> PlanBuilder:
         """Set the partition, and the lowest partition that this rollout has ever published.
 
         A new partition cancels the step's remaining rounds, which were approved from the old one.
@@ -73,35 +73,35 @@ class PlanBuilder:
             partition=encode_partition(partition), lowest=encode_partition(lowest), goal=goal
         )
 
-    def with_current_sizes(self) -> "PlanBuilder":
+    def with_current_sizes(self) -> PlanBuilder:
         """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""
         return self.with_state(format=FORMAT, formerSizes=False) if self.state.has_former_sizes else self
 
-    def with_postponement(self, **changes: Unpack[PostponementChanges]) -> "PlanBuilder":
+    def with_postponement(self, **changes: Unpack[PostponementChanges]) -> PlanBuilder:
         """Replace fields of `state.postponed`, if the rollout has that record."""
         record = self.state.postponed
         return self.with_state(postponed=replace(record, **changes)) if record else self
 
-    def drop_postponement(self) -> "PlanBuilder":
+    def drop_postponement(self) -> PlanBuilder:
         """Forget that the rollout was postponed, and with it the approvals of its earlier try."""
         return self.with_state(postponed=None)
 
-    def revoke_approvals(self) -> "PlanBuilder":
+    def revoke_approvals(self) -> PlanBuilder:
         """End the approvals that cover later gates: `gate: Once` and `promote`."""
         return self.with_state(promoted=None, approvedOnce=None)
 
-    def require_merge(self) -> "PlanBuilder":
+    def require_merge(self) -> PlanBuilder:
         """Let no gate of this attempt pass until a person merges one, or promotes."""
         return self.with_state(rewound=self.state.attempt)
 
-    def require_merge_for_vectors(self) -> "PlanBuilder":
+    def require_merge_for_vectors(self) -> PlanBuilder:
         """Ask a person to accept changed vectors, once in an attempt. The probe may run again."""
         attempt = self.state.attempt
         if self.state.changedVectors == attempt:
             return self
         return self.require_merge().with_state(changedVectors=attempt)
 
-    def report_changed_answers(self, verdict: CheckVerdict) -> "PlanBuilder":
+    def report_changed_answers(self, verdict: CheckVerdict) -> PlanBuilder:
         """Ask a person to accept changed answers, once in an attempt, unless only the candidate can serve."""
         if self.approvals.has_changed_answers:
             return self
@@ -109,11 +109,11 @@ class PlanBuilder:
         builder = builder.note("ANSWERS_CHANGED", f"{verdict.check}: {verdict.reason}")
         return builder if self.state.runs_without_stable else builder.require_merge()
 
-    def renew_approval(self) -> "PlanBuilder":
+    def renew_approval(self) -> PlanBuilder:
         """End `require_merge`."""
         return self.with_state(rewound=None)
 
-    def end_rollout(self) -> "PlanBuilder":
+    def end_rollout(self) -> PlanBuilder:
         """End the rollout: clear the candidate, its published step, its approval and its clocks."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
         verdicts = self.state.verdicts if self.state.rejected is not None else ()
@@ -147,11 +147,11 @@ class PlanBuilder:
         ended = ended.with_state(since=replace(self.state.since, proven=None)).with_cause(Cause.NONE)
         return replace(ended, state=write_wait(ended.state, None), approved=None)
 
-    def with_cause(self, cause: Cause) -> "PlanBuilder":
+    def with_cause(self, cause: Cause) -> PlanBuilder:
         """Record why the candidate leaves in this attempt."""
         return replace(self, state=write_cause(self.state, cause))
 
-    def with_abort(self, abort: Abort) -> "PlanBuilder":
+    def with_abort(self, abort: Abort) -> PlanBuilder:
         return replace(self, state=write_abort(self.state, abort))
 
     @property

@@ -72,7 +72,7 @@ def read_mark(live: Json) -> EmergencyStop | None:
             weight=max(0, min(100, int(fields["weight"]))),
             is_failing=fields.get("failing") == "true",
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

@@ -163,7 +163,7 @@ class Finding:
     uncompared: tuple[tuple[str, str], ...] = field(default=(), kw_only=True, compare=False)
     """Stable's models whose answers the probe has not compared, each with the reason."""
 
-    def with_uncompared(self, model: str, reason: str) -> "Finding":
+    def with_uncompared(self, model: str, reason: str) -> Finding:
         return replace(self, uncompared=(*self.uncompared, (model, reason)))
 
     def __post_init__(self) -> None:
@@ -438,7 +438,7 @@ class Observation:
         return self.answers.get(fact, Answer.UNKNOWN)
 
     @property
-    def for_report(self) -> "Observation":
+    def for_report(self) -> Observation:
         """Return the subset that reports need: answers that have a finding, the counts, pods and UID."""
         if self == EMPTY_OBSERVATION:
             return EMPTY_OBSERVATION  # shared, because a pass keeps the reports of all workloads
@@ -460,7 +460,7 @@ class Observation:
             route_fault=self.route_fault,
         )
 
-    def merged_with(self, other: "Observation") -> "Observation":
+    def merged_with(self, other: Observation) -> Observation:
         """Combine two observations. This one wins where both answer the same fact."""
         mine, theirs = self.policy_version, other.policy_version
         return Observation(

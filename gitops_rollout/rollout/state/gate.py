@@ -94,7 +94,7 @@ class Gate:
     """The step's own partition, if this is a round in place and others follow. Not part of `effect`."""
 
     @property
-    def undivided(self) -> "Gate":
+    def undivided(self) -> Gate:
         """Return the gate that takes all rounds of the step at once."""
         return self if self.goal is None else replace(self, partition=self.goal, goal=None)
 
@@ -228,7 +228,7 @@ def targets_former_stable(state: State) -> bool:
     return (state.offered or state.candidate) in state.stables
 
 
-def advances_former_stable(kind: Kind, state: State, gate: "Gate") -> bool:
+def advances_former_stable(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether a gate gives replicas or traffic to a former stable revision."""
     names = {step.name for step in rollout_steps(kind, state)} | {DRAINED}
     return targets_former_stable(state) and gate.revision == state.offered and gate.base_step in names

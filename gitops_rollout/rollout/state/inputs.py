@@ -91,10 +91,10 @@ class Command:
     source_head: str = ""
     """For an abort, whose pass reads no source: the head of the source's branch, if that is known."""
 
-    DECLINE: ClassVar["Command"]
-    ABORT: ClassVar["Command"]
-    RETRY: ClassVar["Command"]
-    RESUME: ClassVar["Command"]
+    DECLINE: ClassVar[Command]
+    ABORT: ClassVar[Command]
+    RETRY: ClassVar[Command]
+    RESUME: ClassVar[Command]
 
 
 Command.DECLINE, Command.ABORT = Command(CommandKind.DECLINE), Command(CommandKind.ABORT)
@@ -324,7 +324,7 @@ class PlanInput:
             return False
         return self.compare_commits is None or self.compare_commits(commit, head)
 
-    def with_holds(self, *holds: Hold) -> "PlanInput":
+    def with_holds(self, *holds: Hold) -> PlanInput:
         return replace(self, desired=replace(self.desired, holds=(*self.desired.holds, *holds)))
 
 
@@ -335,7 +335,7 @@ class PublishedPlanInput(PlanInput):
     published: PublishedState = field(kw_only=True)
 
     @classmethod
-    def from_inputs(cls, inputs: PlanInput, published: PublishedState) -> "PublishedPlanInput":
+    def from_inputs(cls, inputs: PlanInput, published: PublishedState) -> PublishedPlanInput:
         """Combine a `PlanInput` with the workload's published state."""
         return cls(
             **{member.name: getattr(inputs, member.name) for member in fields(PlanInput)}, published=published

@@ -74,7 +74,7 @@ class Fence:
         return f"{self.seq}-{self.digest}"
 
     @classmethod
-    def parse(cls, text: str) -> "Fence":
+    def parse(cls, text: str) -> Fence:
         """Parse a value such as `17-3f9a1c0d22`, or raise ValueError."""
         seq, _, digest = text.partition("-")
         return cls(int(seq), digest)

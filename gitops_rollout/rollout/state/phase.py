@@ -21,7 +21,7 @@ class RolloutPhase(Enum):
     """The candidate is still published, but another revision is offered."""
 
     @classmethod
-    def of(cls, candidate: str | None, offered: str | None) -> "RolloutPhase":
+    def of(cls, candidate: str | None, offered: str | None) -> RolloutPhase:
         if candidate is None:
             return cls.IDLE if offered is None else cls.OFFERED
         if offered is None:

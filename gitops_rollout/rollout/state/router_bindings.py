@@ -58,7 +58,7 @@ class Bindings:
     routers: tuple[Binding, ...] = ()
 
     @classmethod
-    def build(cls, group: str, default: Binding, others: Iterable[Binding] = ()) -> "Bindings":
+    def build(cls, group: str, default: Binding, others: Iterable[Binding] = ()) -> Bindings:
         """Build the bindings, omitting the default revision's if it uses only its own workers."""
         explicit = [*([] if default.uses_own_workers else [default]), *others]
         return cls(group, default.router, tuple(sorted(explicit, key=lambda binding: binding.router)))

@@ -23,7 +23,7 @@ class VetoedValue:
     digest: str
 
     @classmethod
-    def read(cls, values: FieldValues, field: Field) -> "VetoedValue":
+    def read(cls, values: FieldValues, field: Field) -> VetoedValue:
         return cls(_flatten(field), _digest_value(values.get(field)))
 
     @property
@@ -60,7 +60,7 @@ class Veto:
             value.digest == _digest_value(values.get(value.parsed_field)) for value in self.values
         )
 
-    def with_fields(self, names: Mapping[Field, Field]) -> "Veto":
+    def with_fields(self, names: Mapping[Field, Field]) -> Veto:
         renamed = (VetoedValue(_flatten(names[value.parsed_field]), value.digest) for value in self.values)
         return replace(self, values=tuple(renamed))
 

@@ -54,6 +54,6 @@ class Sizes(model.Sizes):
     __slots__ = ()
 
     @classmethod
-    def of(cls, kind: Kind, state: State, name: str) -> "Sizes":
+    def of(cls, kind: Kind, state: State, name: str) -> Sizes:
         candidate = kind.counts(controls_of(kind, state, state.candidate or state.offered)).get(name, 0)
         return cls(stable_counts(kind, state).get(name, 0), candidate)

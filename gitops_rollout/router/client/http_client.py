@@ -147,7 +147,7 @@ async def _read_response(call: RouterCall, response: ClientResponse) -> RouterRe
             return RouterResponse(call, RouterOutcome.SILENT, why="its response is too long")
     try:
         status = RouterStatus.from_json(json.loads(raw))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return RouterResponse(
             call, RouterOutcome.SILENT, why="its response is not from a router's management API"
         )

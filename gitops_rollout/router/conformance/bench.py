@@ -7,7 +7,7 @@ the fake workers.
 import asyncio
 import json
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import count
@@ -93,7 +93,7 @@ class Bench:
     restart: Callable[[], Awaitable[None]] | None = None
     last_version: int = 0
     """The highest policy version used so far."""
-    _request_numbers: "count[int]" = field(default_factory=count)
+    _request_numbers: Iterator[int] = field(default_factory=count)
 
     def build_policy(self, worker_revision: str | None, version: int | None = None) -> Object:
         """Build a policy that binds the router to a revision's workers, or omits the router for None.

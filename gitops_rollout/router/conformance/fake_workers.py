@@ -25,7 +25,7 @@ class TracedRequest:
     name: str
     refusals: int = 0
     """The number of workers that will still reject it with 503."""
-    received_by: list["FakeWorker"] = field(default_factory=list)
+    received_by: list[FakeWorker] = field(default_factory=list)
     """The workers that received it, in order."""
     received: Event = field(default_factory=Event)
     """Set when a worker has received it."""
@@ -94,7 +94,7 @@ class FakeWorker:
         await self._call_prefill(http_request, body)
         try:
             return await self._respond(http_request, request)
-        except (asyncio.CancelledError, ConnectionError):
+        except asyncio.CancelledError, ConnectionError:
             request.disconnected.set()
             raise
 

@@ -210,7 +210,7 @@ async def _wait_for_worker(bench: Bench, event: asyncio.Event) -> None:
         raise NotTested("no worker gets the request in time")
 
 
-async def _wait_for_outcome(answer: "asyncio.Task[RequestOutcome]") -> RequestOutcome:
+async def _wait_for_outcome(answer: asyncio.Task[RequestOutcome]) -> RequestOutcome:
     try:
         return await answer
     except ClientError:

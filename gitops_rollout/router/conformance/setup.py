@@ -123,7 +123,7 @@ async def _restart_router(bench: Bench, command: str) -> None:
     async def has_restarted() -> bool:
         try:
             status = (await bench.get_status()).reported
-        except (ClientError, OSError):
+        except ClientError, OSError:
             return False
         return status is not None and (status.version == 0 or status.boot != before.boot)
 

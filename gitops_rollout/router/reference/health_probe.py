@@ -40,7 +40,7 @@ class HealthProbe:
         except TimeoutError:
             worker.probe_timeouts += 1
             worker.routable = worker.routable and worker.probe_timeouts < self.max_timeouts
-        except (ClientError, OSError):
+        except ClientError, OSError:
             worker.routable = False
 
     async def _can_serve(self, worker: Worker) -> bool:
@@ -64,6 +64,6 @@ async def _read_json(response: ClientResponse) -> Json:
     """Return the body of a JSON response, and None for any other."""
     try:
         body: Json = await response.json()
-    except (ContentTypeError, ValueError, RecursionError):
+    except ContentTypeError, ValueError, RecursionError:
         return None
     return body

@@ -25,7 +25,7 @@ class RoutingPolicy:
     bindings: Bindings | None = None
 
     @classmethod
-    def from_model(cls, model: RoutingModel) -> "RoutingPolicy":
+    def from_model(cls, model: RoutingModel) -> RoutingPolicy:
         """Build a policy from a validated request body."""
         default = model.default.worker_revision
         listed = (
@@ -39,7 +39,7 @@ class RoutingPolicy:
             Bindings.build(model.release_group, default_binding, by_router.values()),
         )
 
-    def validate_successor(self, new: "RoutingPolicy") -> "RoutingPolicy":
+    def validate_successor(self, new: RoutingPolicy) -> RoutingPolicy:
         """Return `new` if it may replace this policy or equals it. Raise Conflict otherwise."""
         if new.version < self.version:
             raise Conflict(f"version {new.version} is older than the current version {self.version}")

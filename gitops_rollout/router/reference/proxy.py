@@ -103,10 +103,10 @@ class Proxy:
                         request.release_buffer()
                         await _stream_response(response, send)
                         return
-            except (ClientConnectorError, ConnectionTimeoutError):
+            except ClientConnectorError, ConnectionTimeoutError:
                 # No connection was made, so a retry is safe. A health probe can restore the worker.
                 worker.routable = False
-            except (ClientError, OSError):
+            except ClientError, OSError:
                 # The worker may have started on the request, so it is not retried.
                 await send_error(send, BAD_GATEWAY, "the worker closed the connection without a response")
                 return

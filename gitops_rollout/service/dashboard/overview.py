@@ -34,7 +34,7 @@ class Filter:
     """`yes` or `no`: whether a row's pods were read."""
 
     @classmethod
-    def from_query(cls, query: Mapping[str, str]) -> "Filter":
+    def from_query(cls, query: Mapping[str, str]) -> Filter:
         """Read the filter from a URL's query, ignoring other parameters."""
         return cls(**{name: query.get(name, "") for name in asdict(cls())})
 

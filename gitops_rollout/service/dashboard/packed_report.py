@@ -15,7 +15,7 @@ class PackedReport:
     _packed: bytes
 
     @classmethod
-    def of(cls, report: WorkloadReport) -> "PackedReport":
+    def of(cls, report: WorkloadReport) -> PackedReport:
         return cls(zlib.compress(pickle.dumps(report), level=1))
 
     def unpack(self) -> WorkloadReport:

@@ -87,7 +87,7 @@ class Webhooks:
                         raise HTTPException(413, "the request body is too large")
                     verifier.add_chunk(chunk)
                     digest.update(chunk)
-        except (TimeoutError, ClientDisconnect):
+        except TimeoutError, ClientDisconnect:
             raise HTTPException(408, "the request body timed out") from None
         if not verifier.is_authentic:
             raise HTTPException(401, "the signature matches no configured secret")

@@ -11,7 +11,6 @@ The invariants of a whole pass (one poll-and-reconcile run) are checked here, as
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from typing import TypeAlias
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
@@ -53,7 +52,7 @@ from gitops_rollout.simulate.snapshots import PassContext
 from gitops_rollout.simulate.source import AFTER, BEFORE, THIRD
 from gitops_rollout.simulate.world import World
 
-Actor: TypeAlias = tuple[str, Callable[[], str]]
+type Actor = tuple[str, Callable[[], str]]
 _MAX_CONSECUTIVE_WRITES = 8  # limit on consecutive passes that write although no other actor did anything
 _SOURCE_VARIANTS = (AFTER, BEFORE, THIRD)
 _STRAY_FILES = (Mistake.BROKEN_FILE, Mistake.STRAY_FILE)

@@ -65,7 +65,7 @@ class IdlePass:
         """Return whether the service observes the cluster, and therefore polls it."""
         return self.observation != EMPTY_OBSERVATION
 
-    def allows_skipping(self, other: "IdlePass") -> bool:
+    def allows_skipping(self, other: IdlePass) -> bool:
         """Return whether a pass with the inputs `other` can be skipped. It cannot if the clock went back."""
         same_inputs = (other.refs, other.source_state.commit, other.observation, other.obstacle) == (
             self.refs,

@@ -8,7 +8,6 @@ backend of the route that selects the pods of one revision.
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Header
@@ -22,7 +21,7 @@ ROUTES = (ROUTE, MODEL_ROUTE)
 POOLS = ("InferencePool", "Service", MODEL_SERVER)
 NOWHERE = "(no pool)"
 """The placeholder revision for a backend that does not exist. Requests sent to it fail."""
-Shares: TypeAlias = Mapping[str, Fraction]
+type Shares = Mapping[str, Fraction]
 
 
 @dataclass(frozen=True, slots=True)

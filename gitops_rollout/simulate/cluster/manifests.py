@@ -7,7 +7,6 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_natural, sequence, text
 from gitops_rollout.documents.single_document import load_single_or_none
@@ -16,7 +15,7 @@ from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, match_labels, rules_of
 from gitops_rollout.traffic.objects import route_backends
 
-KindAndName: TypeAlias = tuple[str, str]
+type KindAndName = tuple[str, str]
 """The kind and name of an object. Apart from ReferenceGrants, a workload's objects share a namespace."""
 _POOL_NAME = re.compile(r".*-r[0-9a-f]{10}(-[0-9a-f]{6})?")
 

@@ -13,9 +13,7 @@ class ModelLoading:
     ready_at: Mapping[int, datetime] = field(default_factory=dict)
     """When each loading pod will be ready, by UID."""
 
-    def advance(
-        self, controller: SimulatedController, known: Collection[int], now: datetime
-    ) -> "ModelLoading":
+    def advance(self, controller: SimulatedController, known: Collection[int], now: datetime) -> ModelLoading:
         """Begin to load in the pods that are not `known` yet, and make those ready that have finished."""
         if not self.duration:
             return self

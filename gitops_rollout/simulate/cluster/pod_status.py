@@ -35,11 +35,11 @@ class PodStatus:
     """When it got a node, if it had to wait for one."""
     evicted: datetime | None = None
 
-    def crash(self, now: datetime) -> "PodStatus":
+    def crash(self, now: datetime) -> PodStatus:
         """Return the status after the containers have exited."""
         return replace(self, crashed=now, backing_off=True)
 
-    def restart(self, now: datetime) -> "PodStatus":
+    def restart(self, now: datetime) -> PodStatus:
         """Return the status after crashed containers have been started again."""
         return replace(self, restarts=self.restarts + 1, restarted=now, backing_off=False)
 

@@ -37,7 +37,7 @@ class GpuPool:
     free: int
     places_gangs: bool = True
     """Whether the pods of a replica are placed together. Otherwise one is placed in each turn."""
-    schedulers: tuple["Scheduler", ...] = field(default=(), compare=False, repr=False)
+    schedulers: tuple[Scheduler, ...] = field(default=(), compare=False, repr=False)
     """One for each workload."""
     foreign_pods: tuple[_ForeignPod, ...] = ()
     node_delay: timedelta | None = None
@@ -72,7 +72,7 @@ class GpuPool:
                 placed = replace(pod, ends_at=now + pod.duration)
                 self.foreign_pods = tuple(placed if other is pod else other for other in self.foreign_pods)
 
-    def free_for(self, created: datetime, asking: "Scheduler | None" = None) -> int:
+    def free_for(self, created: datetime, asking: Scheduler | None = None) -> int:
         """Return the GPUs that are left once the older pods of others are placed."""
         free = self.free
         for queued_at, gpus in sorted(self._list_queue(asking)):
@@ -85,7 +85,7 @@ class GpuPool:
         ends = (pod.ends_at or pod.withdrawn_at for pod in self.foreign_pods)
         return list(filter(None, (self.node_due, *ends)))
 
-    def _list_queue(self, without: "Scheduler | None" = None) -> list[tuple[datetime, int]]:
+    def _list_queue(self, without: Scheduler | None = None) -> list[tuple[datetime, int]]:
         """Return the creation time and the GPUs of everything that waits as a whole, and could be placed."""
         queue = [(pod.created, pod.gpus) for pod in self.foreign_pods if pod.ends_at is None]
         for scheduler in self.schedulers:
@@ -107,7 +107,7 @@ class GpuReplica:
     is_evicted: bool = False
 
     @classmethod
-    def from_pods(cls, pods: Sequence[PodMember], created: datetime) -> "GpuReplica":
+    def from_pods(cls, pods: Sequence[PodMember], created: datetime) -> GpuReplica:
         return cls(tuple(pods), sum(count_pod_gpus({"spec": pod.spec}) for pod in pods), created)
 
     @property

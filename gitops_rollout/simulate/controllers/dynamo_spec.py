@@ -8,7 +8,6 @@ point a frontend at the workers of another graph.
 import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.dynamograph.constants import (
@@ -36,7 +35,7 @@ from gitops_rollout.traffic.pools import INFERENCE_GROUP
 
 _LABELS = "nvidia.com"
 _PICKER_PORT = 9002
-ComponentKey: TypeAlias = tuple[str, str]
+type ComponentKey = tuple[str, str]
 """The graph name and component name that identify a Deployment."""
 
 

@@ -15,7 +15,6 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Generic, TypeVar
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -28,9 +27,7 @@ from gitops_rollout.simulate.controllers.v1_1_updates import update_refusals
 from gitops_rollout.simulate.controllers.webhooks import model_serving_refusals
 
 _LABELS = "modelserving.volcano.sh"
-_Position = TypeVar("_Position")
 """Where a pod belongs: a group's ordinal, or an instance of a role within a group."""
-_Desired = TypeVar("_Desired")
 """A strategy's parsed form of the live ModelServing."""
 
 
@@ -86,7 +83,7 @@ def read_group_template(model_serving: Object) -> GroupTemplate:
 
 
 @dataclass
-class KthenaController(Generic[_Position, _Desired]):
+class KthenaController[Position, Desired]:
     """The state and behaviour that ServingGroupRollingUpdate and RoleRollingUpdate share.
 
     It implements `SimulatedController`. A pod's `made_from` is the identifier of its template, by which the
@@ -112,7 +109,7 @@ class KthenaController(Generic[_Position, _Desired]):
     """The UIDs of pods re-created from the live template because their own revision had been dropped."""
     upgrades: int = 0
     """The number of upgrades that changed the hash function."""
-    _dead: dict[_Position, str] = field(default_factory=dict)
+    _dead: dict[Position, str] = field(default_factory=dict)
     """The templates of pods that died and are not replaced yet, by position."""
     _next_uid: int = 0
     """The next pod UID."""
@@ -124,7 +121,7 @@ class KthenaController(Generic[_Position, _Desired]):
     """The labels of entry pods, by template identifier and role."""
     _templates: dict[tuple[str, str], Json] = field(default_factory=dict)
     """The roles as they were written, by template identifier and role."""
-    _parsed: dict[Manifest, _Desired] = field(default_factory=dict)
+    _parsed: dict[Manifest, Desired] = field(default_factory=dict)
     """A cache of parsed manifests."""
 
     @property

@@ -17,7 +17,6 @@ groups and instances as `main` does, but compares the roles of every group, and 
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_down, resolve_up
@@ -32,7 +31,7 @@ from gitops_rollout.simulate.controllers.kthena_revisions import (
 from gitops_rollout.simulate.controllers.protocol import DOWN, Death, DeathCause, Pod, PodMember, count_down
 from gitops_rollout.simulate.controllers.v1_1_updates import surge_of
 
-InstancePosition: TypeAlias = tuple[int, str, int]
+type InstancePosition = tuple[int, str, int]
 """The position of an instance: group ordinal, role name and ordinal within the role."""
 _EMPTY_TEMPLATE = GroupTemplate("", (), None)
 

@@ -11,11 +11,10 @@ import tarfile
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from gitops_rollout.source.helm.release import NotRendered
 
-Chart: TypeAlias = Mapping[str, "bytes | Chart"]
+type Chart = Mapping[str, bytes | Chart]
 """The files of a chart by their paths within it. The archive of a subchart is itself a `Chart`."""
 
 _MAX_BYTES = 64 * 2**20
@@ -67,7 +66,7 @@ def unpack(raw: bytes, path: str, budget: Budget, depth: int) -> Chart:
         budget.spend(len(plain))
         with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as archive:
             files = dict(_read_members(archive, plain, path, budget))
-    except (OSError, EOFError, ValueError, RecursionError, zlib.error, tarfile.TarError):
+    except OSError, EOFError, ValueError, RecursionError, zlib.error, tarfile.TarError:
         remedy = (
             "Check its repository" if "://" in path else "Commit the file that helm packed, without Git LFS"
         )

@@ -4,7 +4,6 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text, with_at
 from gitops_rollout.documents.load import Limits, load
@@ -15,7 +14,7 @@ from gitops_rollout.semantics.paths import Path, format_path
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.helm.release import NotRendered, Release
 
-Steps: TypeAlias = tuple[str | int, ...]
+type Steps = tuple[str | int, ...]
 """The keys and list indices that lead to a field."""
 _KEEP_NULLS = ("values", "valuesObject")
 _SOURCE_COMMENT = re.compile(rb"(?m)^---\n# Source: (.*)\n")

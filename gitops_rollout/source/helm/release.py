@@ -54,7 +54,7 @@ class RemoteChart:
     """A version, or the digest of an OCI manifest."""
 
     @classmethod
-    def parse(cls, repository: str, name: str, version: str) -> "RemoteChart":
+    def parse(cls, repository: str, name: str, version: str) -> RemoteChart:
         """Raises NotRendered."""
         try:
             url = normalize_chart_url(f"{repository.rstrip('/')}/{name}")
@@ -101,7 +101,7 @@ class ToolOptions:
     """Further options of `helm template`."""
     kustomizations: tuple[Object, ...] = ()
     """Each is applied to helm's output in turn."""
-    common_metadata: "Object | None" = None
+    common_metadata: Object | None = None
     appends_digest: bool = False
     """Whether the chart's version ends in its OCI digest, as with Flux's OCIRepository."""
     variables: tuple[str, ...] | None = None

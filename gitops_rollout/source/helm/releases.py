@@ -67,7 +67,7 @@ class LocatedRelease:
     """Its cache key, without the digests of its remote charts."""
     remote_charts: tuple[RemoteChart, ...] = ()
     """Its chart or dependencies that have to be fetched."""
-    origin: "Object | None" = None
+    origin: Object | None = None
     """The HelmRelease or Application that states it."""
 
     @property

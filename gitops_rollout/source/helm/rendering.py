@@ -169,7 +169,7 @@ class Rendering:
             return None
         return [found for found in self._parse(output) if not found.hooks]
 
-    def _with_apis(self, apis: Sequence[str]) -> "Rendering":
+    def _with_apis(self, apis: Sequence[str]) -> Rendering:
         spec = self.release.spec.model_copy(update={"api_versions": [*self.release.spec.api_versions, *apis]})
         return replace(self, release=replace(self.release, spec=spec))
 

@@ -7,13 +7,12 @@ is decided here; `independence` checks the second on the results.
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TypeAlias
 from zlib import crc32
 
 from gitops_rollout.api.json_values import Json, sequence
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization
 
-Part: TypeAlias = Mapping[str, Kustomization]
+type Part = Mapping[str, Kustomization]
 """The kustomizations, by folder, that a part replaces with shortened ones."""
 
 _MIN_FOLDERS = 8

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.kind_names import names_kind
@@ -12,7 +12,7 @@ from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.kinds.registry import KINDS, kind_named
 from gitops_rollout.kinds.revision.references import find_references
 
-Location: TypeAlias = tuple[str | int, ...]
+type Location = tuple[str | int, ...]
 """The keys and list indexes that lead to a value."""
 
 _CLAIM = "PersistentVolumeClaim"

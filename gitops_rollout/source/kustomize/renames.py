@@ -104,7 +104,7 @@ class BuildNames:
         return json.dumps(astuple(self)).encode()
 
     @staticmethod
-    def decode(raw: bytes) -> "BuildNames":
+    def decode(raw: bytes) -> BuildNames:
         """Parse the output of `encode`."""
         renames, references, mentions, followed, identities, loose_references = json.loads(raw)
         return BuildNames(

@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
@@ -11,7 +10,7 @@ from gitops_rollout.traffic.gateway_api.serving_part import find_serving
 from gitops_rollout.traffic.gateway_api.target_port import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 
-BackendName: TypeAlias = tuple[str, str]
+type BackendName = tuple[str, str]
 """The kind and the name. The name of a backend in another namespace is `namespace/name`."""
 
 

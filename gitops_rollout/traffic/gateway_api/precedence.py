@@ -10,12 +10,11 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.traffic.gateway_api.schema.nodes import is_integer
 
-Rank: TypeAlias = tuple[int, ...]
+type Rank = tuple[int, ...]
 """A sort key. The smallest rank takes precedence."""
 
 _PORT = re.compile(r":[0-9]*\Z")
@@ -173,7 +172,7 @@ def _value_fits(entry: Object, request_value: str | None) -> bool:
 def _regex_matches(pattern: str, value: str) -> bool:
     try:
         return re.fullmatch(pattern, value) is not None
-    except (re.error, OverflowError, RecursionError):  # a pattern that Python cannot compile matches nothing
+    except re.error, OverflowError, RecursionError:  # a pattern that Python cannot compile matches nothing
         return False
 
 

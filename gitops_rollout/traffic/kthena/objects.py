@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, MODEL_ROUTE_GROUP, Backend, Gateway, ModelRouting
@@ -12,7 +11,7 @@ MODEL_SERVER = Backend.MODEL_SERVER.value
 MAX_WEIGHT = 100
 """The highest weight of a target, which is also the default."""
 
-NamespacedName: TypeAlias = tuple[str, str]
+type NamespacedName = tuple[str, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +22,7 @@ class RouterObjects:
     servers: Mapping[NamespacedName, Object] = field(default_factory=dict)
 
     @classmethod
-    def index(cls, objects: Iterable[tuple[str, NamespacedName, Object]]) -> "RouterObjects":
+    def index(cls, objects: Iterable[tuple[str, NamespacedName, Object]]) -> RouterObjects:
         """Index objects that are given with their kind and name."""
         by_kind: dict[str, dict[NamespacedName, Object]] = {MODEL_ROUTE: {}, MODEL_SERVER: {}}
         for kind, name, value in objects:

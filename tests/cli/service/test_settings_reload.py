@@ -42,7 +42,7 @@ def mount_settings(folder: Path, version: str, content: str) -> Path:
     return path
 
 
-def wait_for_dashboard(service: "subprocess.Popen[str]") -> Callable[[str], str]:
+def wait_for_dashboard(service: subprocess.Popen[str]) -> Callable[[str], str]:
     """Wait until the dashboard is up, and return a function that fetches a path from it."""
     assert service.stderr is not None
     announcement = next(

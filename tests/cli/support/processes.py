@@ -28,13 +28,13 @@ def write_settings(team: Team, *others: Path) -> Path:
     return path
 
 
-def wait_for_exit(service: "subprocess.Popen[str]") -> tuple[int, str]:
+def wait_for_exit(service: subprocess.Popen[str]) -> tuple[int, str]:
     """Wait for the process to exit, and return its exit code and remaining log."""
     _, err = service.communicate(timeout=60)
     return service.returncode, err
 
 
-def read_log_until_published(service: "subprocess.Popen[str]", team: Team, text: str) -> str:
+def read_log_until_published(service: subprocess.Popen[str], team: Team, text: str) -> str:
     """Read the service's log until the published workload contains `text`, and return the lines read."""
     log = ""
     assert service.stderr is not None

@@ -28,7 +28,7 @@ class Fleet:
     folder: Path
     outputs: list[Path]
     settings: Path
-    running: dict[int, "subprocess.Popen[bytes]"] = field(default_factory=dict)
+    running: dict[int, subprocess.Popen[bytes]] = field(default_factory=dict)
     changes: int = 0
 
     def start(self, number: int) -> None:

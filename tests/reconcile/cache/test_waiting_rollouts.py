@@ -394,7 +394,7 @@ EVENTS = {
 def try_command(world, command):
     try:
         poll(world, command)
-    except (Refused, LookupError):
+    except Refused, LookupError:
         return
 
 

@@ -66,14 +66,14 @@ class World:
     def output(self) -> Path:
         return self.folder / "output.git"
 
-    def replica(self) -> "World":
+    def replica(self) -> World:
         """Return the same world as a second installation sees it, with a separate cache."""
         other = copy(self)
         other.cache = self.folder / "other-cache"
         other.settings = replace(self.settings, cache=str(other.cache))
         return other
 
-    def beside(self, name: str, branch: str, root: str = "rollouts") -> "World":
+    def beside(self, name: str, branch: str, root: str = "rollouts") -> World:
         """Return a second pipeline with the same source and another branch or root in the output
         repository.
         """

@@ -3,7 +3,6 @@
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from hypothesis import strategies as st
 
@@ -22,7 +21,7 @@ _PROTECTION = re.compile(
     re.MULTILINE,
 )
 
-Move: TypeAlias = tuple[str, str | int]
+type Move = tuple[str, str | int]
 
 MOVES: list[Move] = [
     *[("merge", "")] * 5,

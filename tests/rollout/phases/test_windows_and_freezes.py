@@ -214,7 +214,7 @@ class HeldStage(FrozenStage):
         awaited = "staging" if self.freezes else ""
         return replace(inputs, desired=replace(inputs.desired, awaited_environment=awaited))
 
-    def finish(self, until: str = "") -> "HeldStage":
+    def finish(self, until: str = "") -> HeldStage:
         """Merge the gates before `until`, or all. None may have to wait."""
         for _ in range(20):
             if (gate := self.settle().gate) is None or gate.step == until:

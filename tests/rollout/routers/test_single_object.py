@@ -63,7 +63,7 @@ class SingleObjectStage(RoutedStage):
         }
         return replace(inputs, observation=Observation(known))
 
-    def run(self, times: int = 8) -> "SingleObjectStage":
+    def run(self, times: int = 8) -> SingleObjectStage:
         for _ in range(times):
             self.later(minutes=1).run_pass()
         return self

@@ -124,7 +124,7 @@ class GraphStage(RoutedStage):
         self.all_codes |= self.codes
         return rendered
 
-    def revert(self, name: str) -> "GraphStage":
+    def revert(self, name: str) -> GraphStage:
         """Revert the merge of a gate: restore `approved` and the other files that it changed."""
         at_merge = next(
             index
@@ -139,7 +139,7 @@ class GraphStage(RoutedStage):
         self.line.commit({**changes, FILE: emit(value, sort=False).encode()})
         return self
 
-    def by_hand(self, image: str, replicas: Mapping[str, int], other: str = "") -> "GraphStage":
+    def by_hand(self, image: str, replicas: Mapping[str, int], other: str = "") -> GraphStage:
         """Edit the published graph that runs `image`, then settle. `other` replaces the image."""
         name = next(graph_name for graph_name, value in self.graphs.items() if self.image_in(value) == image)
         shown = self.graphs[name]

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.rollout.state.inputs import Command, CommandKind
@@ -11,7 +10,7 @@ from gitops_rollout.simulate.controllers.protocol import DeathCause
 from tests.rollout.support.kthena import Death, Kthena, template
 from tests.rollout.support.stage import KIND, Stage, groups
 
-Move: TypeAlias = tuple[str, Json]
+type Move = tuple[str, Json]
 LAST_STEP = "100pct"
 
 

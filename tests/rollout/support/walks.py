@@ -9,7 +9,6 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from itertools import starmap
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import mapping
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
@@ -88,9 +87,9 @@ class Arrow:
 
 MANUAL, UNSEEN, SEEN = "Manual proof", "Cluster proof, facts pending", "Cluster proof, facts observed"
 REST, REMOVED = Node(Phase.REST), Node(Phase.DELETE)
-Act: TypeAlias = Callable[[RoutedStage], RoutedStage]
-Acts: TypeAlias = Iterator[tuple[Move, Act]]
-Moved: TypeAlias = Iterator[tuple[Arrow, RoutedStage]]
+type Act = Callable[[RoutedStage], RoutedStage]
+type Acts = Iterator[tuple[Move, Act]]
+type Moved = Iterator[tuple[Arrow, RoutedStage]]
 
 
 def node_for_state(state: State, gate: Gate | None) -> Node:
@@ -126,7 +125,7 @@ class Walk:
     conditions: dict[str, set[str]] = field(default_factory=dict)
     """The statuses and reasons seen for each condition type."""
 
-    def all(self) -> "Walk":
+    def all(self) -> Walk:
         """Make every move from every reachable state."""
         for start in self.starts:
             seen, ahead = {_visit_key(start)}, [start]

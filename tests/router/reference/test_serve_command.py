@@ -83,7 +83,7 @@ async def test_worker_option_needs_no_registration(tmp_path: Path) -> None:
             running.terminate()
 
 
-def _wait_for_log(process: "subprocess.Popen[str]", words: str) -> None:
+def _wait_for_log(process: subprocess.Popen[str], words: str) -> None:
     assert process.stderr is not None
     assert any(words in line for line in process.stderr)
 

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TypeAlias
 
 import pytest
 from hypothesis import Phase, assume, given
@@ -28,7 +27,7 @@ REGRESSION_FAULTS = ",".join(
 REGRESSION_FAULTS = REGRESSION_FAULTS.replace(",obstacles", "")
 """The fault set under which the regression seeds reproduce their bugs."""
 SEEDS = st.integers(0, 2**32)
-Record: TypeAlias = Callable[[str, object], None]
+type Record = Callable[[str, object], None]
 
 
 def test_every_fault_is_in_a_group() -> None:

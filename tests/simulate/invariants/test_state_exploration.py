@@ -7,7 +7,6 @@ sample of the larger ones, spread over the steps of the rollout.
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeAlias
 
 import pytest
 
@@ -25,7 +24,7 @@ BACK, THREE = (BEFORE, AFTER), (BEFORE, AFTER, THIRD)
 SAMPLE = 800
 
 
-Search: TypeAlias = Callable[..., Exploration]
+type Search = Callable[..., Exploration]
 
 
 @dataclass(frozen=True)

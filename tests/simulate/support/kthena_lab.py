@@ -44,13 +44,13 @@ class KthenaLab:
     """The lowest number of ready pods since the last apply."""
     _before: Mapping[int, Pod] = field(default_factory=dict)
 
-    def apply(self, live: Manifest, ticks: int = 60) -> "KthenaLab":
+    def apply(self, live: Manifest, ticks: int = 60) -> KthenaLab:
         """Apply a manifest and run the controller until it settles, for at most `ticks`."""
         self.live, self._before = live, {pod.uid: pod for pod in self.controller.pods}
         self.least = sum(pod.ready for pod in self.controller.pods)
         return self.rest(ticks)
 
-    def rest(self, ticks: int = 60) -> "KthenaLab":
+    def rest(self, ticks: int = 60) -> KthenaLab:
         assert self.live is not None
         for _ in range(ticks):
             if not self.controller.tick([self.live]):
@@ -58,7 +58,7 @@ class KthenaLab:
             self.least = min(self.least, sum(pod.ready for pod in self.controller.pods))
         return self
 
-    def kill(self, image: str, place: int) -> "KthenaLab":
+    def kill(self, image: str, place: int) -> KthenaLab:
         """Kill the pod that runs `image` at the ordinal `place`."""
         self._before = {pod.uid: pod for pod in self.controller.pods}
         self.controller.die(

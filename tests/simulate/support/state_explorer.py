@@ -7,7 +7,6 @@ from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from heapq import heappop, heappush
-from typing import TypeVar
 
 from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.rollout.state.model import Since, State
@@ -24,7 +23,6 @@ from gitops_rollout.simulate.world import World
 
 _SEQ = re.compile(r"'gitops-rollout.io/seq': '[0-9]+'")
 _STATES_BY_SEAL: dict[str, tuple[str, str]] = {}
-Thing = TypeVar("Thing")
 Move = tuple[str, Callable[[Actors], str]]
 
 
@@ -151,7 +149,7 @@ def fork(world: World) -> World:
     return other
 
 
-def _copy_with_containers(thing: Thing) -> Thing:
+def _copy_with_containers[Thing](thing: Thing) -> Thing:
     """Copy an object along with the lists and dicts that it holds directly."""
     other = copy(thing)
     for name, value in vars(other).items():

@@ -6,7 +6,6 @@ revision has a graph (a DynamoGraphDeployment) of its own, listed in `state.grap
 
 from collections.abc import Mapping
 from math import ceil
-from typing import TypeAlias
 
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.observation.observer import DesiredReplicas
@@ -15,7 +14,7 @@ from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.traffic.routing import is_restoring_stable
 
-ReplicaCounts: TypeAlias = Mapping[str, Thresholds]
+type ReplicaCounts = Mapping[str, Thresholds]
 """Replica counts by revision and component."""
 
 

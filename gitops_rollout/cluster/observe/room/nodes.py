@@ -120,6 +120,6 @@ def satisfies(labels: Object, rule: Json) -> bool:
         return PodLabels(labels).may_match({"matchExpressions": [rule]})
     try:
         excess = int(text(labels.get(text(at(rule, "key"))))) - int(text(sequence(at(rule, "values"))[0]))
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return excess > 0 if operator == "Gt" else excess < 0

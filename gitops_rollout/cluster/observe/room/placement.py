@@ -34,7 +34,7 @@ class Ledger:
     """The most that each queue may use, by resource and queue."""
 
     @classmethod
-    def of(cls, nodes: Sequence[Object], placed: Sequence[Object], queues: Queues) -> "Ledger":
+    def of(cls, nodes: Sequence[Object], placed: Sequence[Object], queues: Queues) -> Ledger:
         free = {name_of(node): allocatable(node) for node in nodes}
         for pod in placed:
             room = free.get(node_of(pod), Counter())
@@ -46,7 +46,7 @@ class Ledger:
         """On a full cluster these nodes are few, so that thousands of pending pods are tried quickly."""
         return frozenset(name for name, room in self.free.items() if (+room).keys() - COMPUTE)
 
-    def without(self, pods: Iterable[Object], queues: Queues) -> "Ledger":
+    def without(self, pods: Iterable[Object], queues: Queues) -> Ledger:
         free = dict(self.free)
         used = dict(self.used)
         for pod in pods:
@@ -57,7 +57,7 @@ class Ledger:
                 used[queue] = used[queue] - amounts
         return replace(self, free=free, used=used)
 
-    def place(self, demands: Iterable[Demand]) -> "Ledger | None":
+    def place(self, demands: Iterable[Demand]) -> Ledger | None:
         """Place all of the pods or none: the largest first, each on the fullest node that has room."""
         changed: dict[str, Counter[str]] = {}
         used = dict(self.used)

@@ -9,7 +9,6 @@ of its rules. Without permission to list the whole cluster, only the route's own
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway
@@ -30,7 +29,7 @@ from gitops_rollout.traffic.kthena.pool_support import NO_MODEL_SERVER, why_over
 from gitops_rollout.traffic.kthena.precedence import rival_routes
 
 KTHENA_TRAFFIC_KINDS = ((API_VERSION, MODEL_ROUTE), (API_VERSION, MODEL_SERVER))
-ListObjects: TypeAlias = Callable[[str, str, str, Mapping[str, str]], Listed]
+type ListObjects = Callable[[str, str, str, Mapping[str, str]], Listed]
 """Lists objects by API version, kind, namespace and labels."""
 
 

@@ -8,7 +8,6 @@ the pool's own status (Gateway API Inference Extension).
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER, profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -18,7 +17,7 @@ from gitops_rollout.rollout.state.facts import Answer, Finding
 _GROUP = "gateway.networking.k8s.io"
 _REQUIRED_CONDITIONS = ("Accepted", "ResolvedRefs")
 
-NamespacedName: TypeAlias = tuple[str, str]
+type NamespacedName = tuple[str, str]
 """Namespace and name."""
 
 
@@ -34,7 +33,7 @@ class ParentRef:
     port: str = ""
 
     @classmethod
-    def read(cls, reference: Json, namespace: str) -> "ParentRef":
+    def read(cls, reference: Json, namespace: str) -> ParentRef:
         """Parse a `parentRef`. `namespace` is that of the referring object, and is the default."""
         group = at(reference, "group")
         return cls(

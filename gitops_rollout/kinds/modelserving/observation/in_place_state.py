@@ -16,7 +16,7 @@ def _read_state(pod: Object) -> Object:
     written = text(at(pod, "metadata", "annotations", _ANNOTATION))
     try:
         return mapping(json.loads(written)) if written else {}
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}  # Kthena ignores it too.
 
 

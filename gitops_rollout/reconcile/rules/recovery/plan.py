@@ -47,7 +47,7 @@ class Unrecovered(Problem):
     """Blocks a workload that may run from an earlier output. Its pass-through objects must wait with it."""
 
     @classmethod
-    def because(cls, why: str) -> "Unrecovered":
+    def because(cls, why: str) -> Unrecovered:
         return cls(code="ADOPT_BLOCKED", message=why)
 
 

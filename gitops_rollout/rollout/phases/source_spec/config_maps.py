@@ -21,7 +21,6 @@ rebuilt.
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from gitops_rollout.api.config_maps import (
     ConfigMapContent,
@@ -45,11 +44,8 @@ from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import ConfigMapInputs, LiveWorkload, PlanInput, Presence
 from gitops_rollout.semantics.canonical import forms_equal
 
-_Inputs = TypeVar("_Inputs", bound=PlanInput)
-_Versioned = TypeVar("_Versioned", Revision, Spec)
 
-
-def bind_to_history(inputs: _Inputs, builder: PlanBuilder) -> tuple[_Inputs, PlanBuilder]:
+def bind_to_history[Inputs: PlanInput](inputs: Inputs, builder: PlanBuilder) -> tuple[Inputs, PlanBuilder]:
     """Update the pins, and point the source's spec at the ConfigMap versions that it stands for."""
     config_maps, spec = inputs.desired.config_maps, inputs.desired.spec
     if config_maps is None or not (config_maps.versioned or _recorded_names(builder.history)):
@@ -107,9 +103,9 @@ def _find_in_effect(
     return found if is_copied else replace(found, status=ConfigMapStatus.UNVERSIONED)
 
 
-def _update_pins(
-    inputs: PlanInput, revision: _Versioned, config_maps: ConfigMapInputs, find: FindConfigMap
-) -> _Versioned:
+def _update_pins[Versioned: (Revision, Spec)](
+    inputs: PlanInput, revision: Versioned, config_maps: ConfigMapInputs, find: FindConfigMap
+) -> Versioned:
     """Pin the plain names that the source is changing, and unpin those that are no longer versioned."""
     versions = {version.name: version for version in revision.config_maps}
     key, spec = inputs.key, inputs.desired.spec

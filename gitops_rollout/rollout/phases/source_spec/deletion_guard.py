@@ -6,9 +6,8 @@ intended deletion.
 
 from collections import Counter
 from collections.abc import Collection
-from typing import TypeAlias
 
-NamespacedName: TypeAlias = tuple[str, str]
+type NamespacedName = tuple[str, str]
 """The namespace and name of a published object."""
 
 

@@ -1,12 +1,11 @@
 """Check the types of the rendered fields. No API server sees these objects, so a slip would go unnoticed."""
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 from gitops_rollout.source.helm.release import NotRendered
 
-_Shape: TypeAlias = "type | list[_Shape] | Mapping[str, _Shape]"
+type _Shape = type | list[_Shape] | Mapping[str, _Shape]
 """A type, a list with the shape of its entries, or the fields of a mapping. `*` is any other field."""
 
 

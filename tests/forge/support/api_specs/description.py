@@ -136,7 +136,7 @@ class ApiDescription:
         convert = _TYPES.get(str(self._resolved(schema).get("type")))
         try:
             return convert(value) if convert is not None else value  # type: ignore[operator]
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return value
 
     def _check(self, schema: dict[str, Any], value: Any, place: str) -> None:

@@ -1,7 +1,6 @@
 """An object that a user restores during its removal is drained and unprotected again before it is removed."""
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 import pytest
 
@@ -12,7 +11,7 @@ from tests.rollout.support.routed import RoutedStage
 from tests.rollout.support.router_only import mid_rollout
 from tests.rollout.support.stage import HOME, groups
 
-Ended: TypeAlias = Callable[[], tuple[RoutedStage, str, bytes]]
+type Ended = Callable[[], tuple[RoutedStage, str, bytes]]
 
 PROTECTED = b"Delete=false"
 

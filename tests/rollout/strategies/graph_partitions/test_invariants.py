@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 import pytest
 from hypothesis import example, given
@@ -19,8 +18,8 @@ from tests.rollout.support.observed import NEW, OLD
 
 pytestmark = pytest.mark.slow
 
-Move: TypeAlias = tuple[str, object]
-Pods: TypeAlias = dict[str, dict[str, int]]
+type Move = tuple[str, object]
+type Pods = dict[str, dict[str, int]]
 LAST = "100pct"
 
 

@@ -96,7 +96,7 @@ class RouterOnlySimulation:
     stage: GraphStage = field(default_factory=router_only.attached)
 
     @classmethod
-    def begun(cls, gates: tuple[str, ...]) -> "RouterOnlySimulation":
+    def begun(cls, gates: tuple[str, ...]) -> RouterOnlySimulation:
         """Start in the first router-only rollout, with these gates merged."""
         return cls(
             "router:2.0.0" if gates else OLD,
