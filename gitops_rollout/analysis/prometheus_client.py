@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any, Literal
 
 from pydantic import BaseModel, Field
-from requests import Session
 
 from gitops_rollout.api.json_values import Json, sequence, text
 from gitops_rollout.api.metrics.scoping import scope_query
@@ -28,6 +27,7 @@ from gitops_rollout.net.http import (
     PostEndpoint,
     TooMuch,
     Unanswered,
+    open_session,
     sanitize_server_text,
 )
 from gitops_rollout.net.retry_after import Pauses, parse_retry_after
@@ -79,7 +79,7 @@ class PrometheusClient:
         if settings.ca_file is not None and not Path(settings.ca_file).is_file():
             raise BadSettings(f"metrics.caFile: {settings.ca_file} is not a file")
         self._settings, self._timeout_seconds = settings, timeout_seconds
-        self._session, self._pauses = Session(), pauses or PAUSES
+        self._session, self._pauses = open_session(), pauses or PAUSES
         self._tenant = f"{settings.url} {settings.headers}"
         self._endpoints: dict[str, PostEndpoint] = {}
         self._is_victoria = False

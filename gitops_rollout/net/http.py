@@ -10,12 +10,16 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from copy import copy
 from dataclasses import dataclass
+from typing import Any
 
 from requests import PreparedRequest, Response, Session
+from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase
 from requests.exceptions import RequestException, SSLError
 from requests.structures import CaseInsensitiveDict
 from urllib3.exceptions import HTTPError
+
+from gitops_rollout.net.tls import accept_private_authorities
 
 MAX_RESPONSE_BYTES = 2**25
 _CHUNK_BYTES = 2**16
@@ -48,6 +52,24 @@ class HttpResponse:
     status: int
     headers: Mapping[str, str]
     body: bytes
+
+
+def open_session() -> Session:
+    """Return a session that verifies certificates as the module `tls` describes."""
+    session = Session()
+    session.mount("https://", _TlsAdapter())
+    return session
+
+
+class _TlsAdapter(HTTPAdapter):
+    def init_poolmanager(self, *args: Any, **options: Any) -> None:
+        super().init_poolmanager(*args, **options)
+        accept_private_authorities(self.poolmanager)
+
+    def proxy_manager_for(self, proxy: str, **options: Any) -> Any:
+        manager = super().proxy_manager_for(proxy, **options)
+        accept_private_authorities(manager)
+        return manager
 
 
 def send_request(session: Session, request: HttpRequest, seconds: float) -> HttpResponse:

@@ -4,6 +4,7 @@ import ssl
 from dataclasses import dataclass
 
 from gitops_rollout.errors import CredentialsRefused
+from gitops_rollout.net.tls import create_tls_context
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,11 +17,8 @@ class Tls:
 def load_tls(ca_file: str | None, server_name: str | None, *, checks_name: bool = True) -> Tls:
     """Trust the certificates in `ca_file`, or else the system's authorities. Raises CredentialsRefused."""
     try:
-        context = ssl.create_default_context(cafile=ca_file)
+        context = create_tls_context(ca_file)
     except OSError, ValueError:
         raise CredentialsRefused(f"{ca_file} cannot be read, or has no certificate in PEM format") from None
-    if ca_file:
-        # Private authorities often lack the extensions that Python demands, and may be intermediate.
-        context.verify_flags = ssl.VERIFY_X509_PARTIAL_CHAIN
     context.check_hostname = checks_name
     return Tls(context, server_name)

@@ -231,7 +231,7 @@ def test_no_other_module_opens_connections() -> None:
     """A new module that opens connections needs an entry in CALLS and in CLIENTS."""
     ways = re.compile(
         r"^(from \S+ import \([^)]*|(from|import) .*)"
-        r"\b(Session|ClientSession|ApiClient|Connection|urlopen|Transport)\b",
+        r"\b(Session|open_session|ClientSession|ApiClient|Connection|urlopen|Transport)\b",
         re.M,
     )
     package = ROOT / "gitops_rollout"

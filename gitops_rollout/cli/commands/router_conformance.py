@@ -21,6 +21,7 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selection import with_options
 from gitops_rollout.errors import BadSettings
 from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.net.tls import create_tls_context
 
 if TYPE_CHECKING:
     from gitops_rollout.router.conformance.bench import Target
@@ -167,7 +168,7 @@ def _build_target(args: ConformanceOptions) -> "Target":
 def _tls_context(args: ConformanceOptions, *, authenticated: bool) -> ssl.SSLContext:
     """Build a TLS context. It presents the client certificate only if `authenticated` is set."""
     try:
-        context = ssl.create_default_context(cafile=args.ca)
+        context = create_tls_context(args.ca)
         if authenticated and args.certificate is not None:
             context.load_cert_chain(args.certificate, args.key)
     except (OSError, ValueError) as error:

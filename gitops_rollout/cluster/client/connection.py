@@ -38,6 +38,7 @@ from urllib3.exceptions import HTTPError
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.net.retry_after import Pauses, parse_retry_after
+from gitops_rollout.net.tls import accept_private_authorities
 
 PAUSES = Pauses()
 """Retry-After pauses. All connections of the process share them, because each pass opens new connections."""
@@ -120,6 +121,7 @@ class Connection:
 
     def __init__(self, settings: ClusterSettings, cache: Path, timeout_seconds: int) -> None:
         self._client = ApiClient(load_client_configuration(settings))
+        accept_private_authorities(self._client.rest_client.pool_manager)
         self._cache, self._timeout_seconds = cache, timeout_seconds
         self._dynamic: DynamicClient | None = None
 

@@ -8,13 +8,14 @@ from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import load_client_configuration, path_segment
 from gitops_rollout.errors import BadSettings, ClusterUnavailable
 from gitops_rollout.net.pod_proxy import PodProxy
+from gitops_rollout.net.tls import create_tls_context
 
 
 def load_pod_proxy(settings: ClusterSettings, namespace: str) -> PodProxy | None:
     """Return None without usable credentials, which the pass reports anyway."""
     try:
         config = load_client_configuration(settings)
-        tls = ssl.create_default_context(cafile=config.ssl_ca_cert)
+        tls = create_tls_context(config.ssl_ca_cert)
         if config.cert_file:
             tls.load_cert_chain(config.cert_file, config.key_file)
     except BadSettings, ClusterUnavailable, OSError:

@@ -29,7 +29,14 @@ from gitops_rollout.errors import (
     RemoteUnavailable,
 )
 from gitops_rollout.forge.providers.rate_limit import ForgeAccount, ForgeResponse
-from gitops_rollout.net.http import HttpRequest, HttpResponse, Unanswered, sanitize_server_text, send_request
+from gitops_rollout.net.http import (
+    HttpRequest,
+    HttpResponse,
+    Unanswered,
+    open_session,
+    sanitize_server_text,
+    send_request,
+)
 from gitops_rollout.net.retry_after import parse_retry_after
 from gitops_rollout.net.secrets import Token
 
@@ -67,7 +74,7 @@ class ForgeApi:
     account: ForgeAccount = field(default_factory=ForgeAccount)
     page_size_parameter: str = "limit"
     """The name of the query parameter that sets the page size."""
-    session: Session = field(default_factory=Session)
+    session: Session = field(default_factory=open_session)
     urgent: bool = False
 
     @contextmanager

@@ -24,6 +24,7 @@ from gitops_rollout.errors import CredentialsRefused
 from gitops_rollout.net.connector import OneShotConnector
 from gitops_rollout.net.http import sanitize_server_text
 from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.net.tls import create_tls_context
 
 MAX_RESPONSE_BYTES = 2**18
 """The maximum size of a response in bytes. It is enough for a status with a thousand revisions."""
@@ -84,9 +85,7 @@ class _Credentials:
     def _build_tls_context(self, call: RouterCall) -> ssl.SSLContext:
         settings, path_of = call.settings, partial(self._file, call)
         try:
-            context = ssl.create_default_context(
-                cafile=path_of(settings.authority) if settings.authority else None
-            )
+            context = create_tls_context(path_of(settings.authority) if settings.authority else None)
             if settings.certificate:
                 context.load_cert_chain(path_of(settings.certificate), path_of(settings.key))
         except (OSError, ValueError) as error:

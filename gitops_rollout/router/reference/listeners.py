@@ -18,6 +18,7 @@ from starlette.types import ASGIApp
 from uvicorn import Config, Server
 
 from gitops_rollout.errors import BadSettings
+from gitops_rollout.net.tls import create_tls_context
 from gitops_rollout.router.reference.authentication import ClientCertProtocol
 
 KEEP_ALIVE_SECONDS = 3_900
@@ -39,7 +40,7 @@ class Certificates:
     def tls_context(self) -> ssl.SSLContext:
         """Load the files, or raise BadSettings. A client certificate is requested but optional."""
         try:
-            context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=self.client_ca)
+            context = create_tls_context(self.client_ca, ssl.Purpose.CLIENT_AUTH)
             context.load_cert_chain(self.certificate, self.key)
         except (OSError, ValueError) as error:
             raise BadSettings(f"the certificates cannot be used: {error}") from None

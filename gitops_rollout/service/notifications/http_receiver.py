@@ -7,11 +7,9 @@ import hmac
 from datetime import datetime
 from pathlib import Path
 
-from requests import Session
-
 from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
 from gitops_rollout.errors import BadSettings, ReceiverUnavailable
-from gitops_rollout.net.http import HttpRequest, Unanswered, send_request
+from gitops_rollout.net.http import HttpRequest, Unanswered, open_session, send_request
 from gitops_rollout.net.retry_after import Pauses, parse_retry_after
 from gitops_rollout.net.secrets import SecretReader
 
@@ -33,7 +31,7 @@ class HttpReceiver:
 
     def __init__(self, settings: NotifySettings, timeout_seconds: float) -> None:
         self._settings, self._timeout = settings, timeout_seconds
-        self._session = Session()
+        self._session = open_session()
 
     def send(self, name: str, raw: bytes, kind: str, now: datetime) -> None:
         """Post the body `raw` with the id `name` and the content type `kind`, without retrying.
