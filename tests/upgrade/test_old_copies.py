@@ -42,8 +42,6 @@ def release(request):
 @pytest.fixture(scope="module")
 def run_old(release, tmp_path_factory):
     """Run a command of an earlier release, which is unpacked from this project's history."""
-    if release == "f067b3e" and sys.version_info >= (3, 12):
-        pytest.skip("that release cannot read its settings from Python 3.12 on")
     folder = unpack_release(release, tmp_path_factory.mktemp(release))
 
     def run(team, *arguments):

@@ -20,6 +20,11 @@ def unpack_release(release, folder):
         pytest.skip(f"this clone lacks the commit {release}")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
         files.extractall(folder, filter="data")
+    if release == "f067b3e":
+        # It ran on Python 3.11. With today's, pydantic does not take an enum for a function.
+        file = folder / "gitops_rollout/api/notify_document.py"
+        source = file.read_text(encoding="utf-8")
+        file.write_text(source.replace("(NewsForm)]", "(lambda form: NewsForm(form))]"), encoding="utf-8")
     return folder
 
 
