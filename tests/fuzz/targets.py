@@ -138,8 +138,10 @@ class _FixedResponseApi(ForgeApi):
     """A ForgeApi that returns the same response to every request."""
 
     got: HttpResponse = field(default_factory=lambda: HttpResponse(200, {}, b""))
+    session: Any = None
+    """A request that bypasses `_send` fails loudly, and not as an unavailable forge."""
 
-    def _sent(self, *_: object) -> HttpResponse:
+    def _send(self, *_: object) -> HttpResponse:
         return self.got
 
 
