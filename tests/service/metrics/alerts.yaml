@@ -35,7 +35,7 @@ tests:
     - exp_labels: {pipeline: p, severity: critical}
       exp_annotations:
         summary: No pass of p has succeeded for 1h 0m 0s
-        description: Merged gates have no effect, and nothing is aborted automatically. The log names the error.
+        description: Merged gates have no effect, and no abort can be recorded. The log names the error.
 
 - name: settings that are refused are told before a restart fails
   interval: 1m
