@@ -4,4 +4,5 @@
 tracks pauses per server. `secrets` reads secrets from files or environment variables, and `tracing` exports
 OpenTelemetry spans. `connector` is for short-lived aiohttp sessions, and `pod_proxy` describes the way to
 pods through the API server. `progress` lets long work report its current activity.
+`tls` has the rules for verifying certificates.
 """
