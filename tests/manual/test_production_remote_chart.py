@@ -50,11 +50,6 @@ def read_others(team):
     return [(live["metadata"]["uid"], live.get("spec") or live["data"]) for live in lives]
 
 
-class RemovalNotAdvised(Exception):
-    """Raised last, so that the known fault hides no other failure of the journey."""
-
-
-@pytest.mark.xfail(raises=RemovalNotAdvised, reason="adopt asks to retire a release that nothing applies")
 @pytest.mark.parametrize("tool", ["flux"], ids=["real-flux"])
 @follows("start/production.md", *SET_UP)
 def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(registry, guide, team, tmp_path):
@@ -75,7 +70,7 @@ def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(reg
     )
     team.push({"kubernetes/apps/kustomization.yaml": kustomization("system/gpu/ks.yaml")})
     team.until(lambda: not team.tool.objects.get(reference(*flux.KUSTOMIZATION, "flux-system", "chat")))
-    advice = guide.shell("gitops-rollout adopt")
+    assert "kubectl delete helmrelease" in guide.shell("gitops-rollout adopt")
     guide.shell("kubectl --context production delete helmrelease chat -n serving")
     assert (team.sync_and_call(), team.pods(), read_others(team)) == ({"1"}, pods, others)
 
@@ -101,8 +96,6 @@ def test_helm_release_is_handed_over_bumped_and_aborted_without_its_registry(reg
     next(None for _ in team.passes() if team.pods() == before[0])
     assert read_others(team) == others
     assert "hidden" not in guide.shell("git fetch -q && git log -p origin/main origin/rollouts")
-    if "kubectl delete helmrelease" not in advice:
-        raise RemovalNotAdvised(advice)
 
 
 @pytest.mark.parametrize("tool", ["argocd"], ids=["real-argocd"])

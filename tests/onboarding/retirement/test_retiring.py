@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+from gitops_rollout.cluster.sync_tools.owners import mark_labels
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
 from gitops_rollout.onboarding.deploy.sync import SyncTool
 from gitops_rollout.onboarding.retirement.restoring import Restorer
@@ -59,6 +60,26 @@ def test_owner_is_replaced_in_its_root_and_comes_back_byte_for_byte(
     assert (repository.list_warnings(), repository.retire(chat, applying(root, chat, web)).files) == ([], {})
     repository.restore()
     assert repository.snapshot() == before
+
+
+@pytest.mark.parametrize(
+    ("mark", "is_adopted", "needs_retiring"),
+    [("chat", False, False), ("other", False, True), ("chat", True, True)],
+)
+def test_release_that_a_retired_parent_left_behind_needs_no_retiring(
+    repository, mark, is_adopted, needs_retiring
+):
+    root, chat, release = flux("root", "cluster"), flux("chat", "apps"), make("HelmRelease", "chat")
+    repository.install(SyncTool.FLUX)
+    repository.write({"cluster/chat.yaml": chat, "apps/release.yaml": release})
+    assert repository.retire(chat, applying(root, chat)).retired == [name_of(chat, "")]
+    repository.write({"cluster/chat.yaml": ""})
+    release["metadata"]["labels"] = dict(
+        zip(mark_labels("Kustomization"), ("flux-system", mark), strict=True)
+    )
+    successors = [applying(flux("successor", "apps"), release)] if is_adopted else []
+
+    assert bool(repository.retire(release, root, *successors).retired) == needs_retiring
 
 
 @pytest.mark.parametrize("has_overlays", [True, False])
