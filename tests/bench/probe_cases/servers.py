@@ -8,7 +8,6 @@ import os
 import secrets
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -23,7 +22,7 @@ from huggingface_hub import snapshot_download
 from tests.bench.probe_cases.case import Serve
 from tests.bench.revision_servers import install_server, write_weights
 from tests.bench.revisions import Revision
-from tests.programs import cached
+from tests.programs import cached, create_engine_environment
 from tests.servers import llama, ollama, real_weights
 from tests.servers.api_server import wait_until
 from tests.servers.ports import reserve_port
@@ -219,11 +218,11 @@ class WithClient:
 
 
 def _install_from_pypi(package, extra, version):
-    """Install a package into its own virtual environment in the user's cache, and return its command."""
+    """Install a package into its own environment in the user's cache, and return its command."""
     environment = cached(f"{package}-{version}")
     executable = environment / "bin" / package
     if not executable.exists():
-        subprocess.run([sys.executable, "-m", "venv", environment], check=True)
+        create_engine_environment(environment)
         pip = environment / "bin" / "pip"
         # The command of transformers imports requests without depending on it.
         subprocess.run([pip, "install", "--quiet", f"{package}[{extra}]=={version}", "requests"], check=True)
