@@ -181,7 +181,7 @@ class Fleet:
         for name in ("prometheus", "gitea"):
             (folder / name).mkdir()
         parts.enter_context(monitoring.serve(folder / "prometheus"))
-        self.forge = Forge(parts.enter_context(gitea.serve(folder / "gitea")), folder)
+        self.forge = Forge(parts.enter_context(gitea.serve(folder / "gitea", queue="level")), folder)
 
     def push(self, version, *flags):
         spec = SPEC.replace("VERSION", str(version)).replace(

@@ -153,7 +153,7 @@ def start_stack(folder: Path) -> Iterator[Stack]:
         port = parts.enter_context(traefik.serve(folder, server, endpoint_slices=True))
         create_gateway(server, traefik.CONTROLLER, "gateways", "inference-gateway", port=port)
         parts.enter_context(monitoring.serve(folder / "prometheus"))
-        forge = Forge(parts.enter_context(gitea.serve(folder / "gitea")), folder)
+        forge = Forge(parts.enter_context(gitea.serve(folder / "gitea", queue="level")), folder)
         kubelet = parts.enter_context(closing(Kubelet(server, folder)))
         _configure_service(folder, server, forge)
         report("the API server, Traefik, Prometheus and Gitea are up")

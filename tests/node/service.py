@@ -54,7 +54,7 @@ def install_service(node, folder, specs, *, limits=(), **settings):
     """Run deploy/overlays/apply. Only its image's name, its settings and these `limits` are ours."""
     with ExitStack() as stack:
         (folder / "gitea").mkdir()
-        forge = Forge(stack.enter_context(gitea.serve(folder / "gitea")), folder)
+        forge = Forge(stack.enter_context(gitea.serve(folder / "gitea", queue="level")), folder)
         forge.push_specs(specs)
         receiver = stack.enter_context(in_background(ThreadingHTTPServer(("127.0.0.1", 0), _Receiver)))
         receiver.received = []
