@@ -5,10 +5,17 @@ from dataclasses import dataclass
 _DROPPED = (
     "the merge queue or train has dropped it; the checks that it needs may not run on the output branch"
 )
+_LONGEST_CHECK_SECONDS = 300
 
 
 class MergeWait(str):
     """A reason of `Forge.merge` that a review or time will end. Any other reason is a refusal."""
+
+    __slots__ = ()
+
+
+class StillChecking(MergeWait):
+    """The forge is working out whether it can merge. That takes seconds, so a long check is a refusal."""
 
     __slots__ = ()
 
@@ -36,10 +43,15 @@ class MergeAttempts:
     """Unix time."""
     is_announced: bool = False
     """Whether a comment on the pull request gives this refusal."""
+    checking_since: float = 0.0
 
     def after(self, reason: str, now: float) -> MergeAttempts:
         """Add an attempt that ended with `reason`."""
-        if isinstance(reason, JoinedQueue):
+        checking_since = 0.0
+        if isinstance(reason, StillChecking):
+            checking_since = self.checking_since or now
+            refusal = str(reason) if now - checking_since >= _LONGEST_CHECK_SECONDS else ""
+        elif isinstance(reason, JoinedQueue):
             refusal = _DROPPED if self.was_queued else ""
         elif isinstance(reason, InQueue):
             refusal = self.refusal if self.was_queued else ""
@@ -52,4 +64,5 @@ class MergeAttempts:
             refusal=refusal,
             refused_since=self.refused_since if is_same else now,
             is_announced=self.is_announced and is_same,
+            checking_since=checking_since,
         )

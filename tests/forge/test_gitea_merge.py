@@ -6,10 +6,9 @@ from contextlib import closing
 from gitops_rollout.api.pull_request import PullRequestContent
 from tests.forge.support import gitea_testbed
 from tests.forge.support.testbed import eventually
+from tests.servers.gitea import CHECKING, MERGEABLE
 
 GATE = "gitops-rollout/gate/serving/ms-chat/1-25pct-0a1b2c3d"
-CHECKING = 1
-MERGEABLE = 2
 
 
 def test_a_gate_that_is_stuck_in_checking_is_merged(populated, tmp_path):

@@ -24,6 +24,9 @@ from tests.servers.api_server import Process
 from tests.servers.ports import NODE_ADDRESS, reserve_port
 
 PASSWORD = "a-password-of-tests"
+CHECKING = 1
+MERGEABLE = 2
+"""Values of a pull request's status in Gitea's database."""
 _INTERNAL_TOKEN = "an-internal-token-of-tests"
 _SECONDS = 60
 

@@ -27,7 +27,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
-from gitops_rollout.forge.merge_refusals import MergeWait
+from gitops_rollout.forge.merge_refusals import MergeWait, StillChecking
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import GitHubStyleClient, current_request, parse_pull
@@ -246,7 +246,7 @@ class Gitea(GitHubStyleClient):
                 return blocker
             self._api.get(self._path(request))  # this restarts a check for conflicts that Gitea has lost
             time.sleep(_MERGE_PAUSE)
-        return MergeWait("Gitea is still checking it, or it conflicts with the branch")
+        return StillChecking("Gitea is still checking it, or it conflicts with the branch")
 
     def may_write(self, login: str) -> bool:
         path = f"{self._repo_path}/collaborators/{quote(login, safe='')}/permission"

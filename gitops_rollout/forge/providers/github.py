@@ -31,7 +31,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
-from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait
+from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait, StillChecking
 from gitops_rollout.forge.providers import github_graphql as queries
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
@@ -54,7 +54,7 @@ _CHECK_RULES = {
 _MERGE_STATE_BLOCKERS = {
     "BEHIND": MergeWait("the branch is behind, and the rules want it up to date"),
     "DIRTY": "it conflicts with the branch",
-    "UNKNOWN": MergeWait("GitHub is still checking whether it can be merged"),
+    "UNKNOWN": StillChecking("GitHub is still checking whether it can be merged"),
 }
 _REVIEW_BLOCKERS = {
     "REVIEW_REQUIRED": MergeWait("a review is required"),

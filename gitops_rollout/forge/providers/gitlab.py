@@ -30,7 +30,7 @@ from gitops_rollout.api.pull_request import (
     parse_time,
 )
 from gitops_rollout.errors import ForgeChanged, ForgeRefused
-from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait
+from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait, StillChecking
 from gitops_rollout.forge.providers import permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query
 from gitops_rollout.forge.providers.base import ForgeClient, current_request, first_merged
@@ -48,8 +48,8 @@ _STATES = {"merged": PullRequestState.MERGED, "closed": PullRequestState.CLOSED}
 _OUTCOMES = {CommitState.PENDING: "pending", CommitState.SUCCESS: "success", CommitState.FAILURE: "failed"}
 _MERGEABLE_STATUSES = ("", "mergeable")
 _MERGE_BLOCKERS = {
-    "approvals_syncing": MergeWait("GitLab is still checking its approvals"),
-    "checking": MergeWait("GitLab is still checking whether it can be merged"),
+    "approvals_syncing": StillChecking("GitLab is still checking its approvals"),
+    "checking": StillChecking("GitLab is still checking whether it can be merged"),
     "ci_must_pass": "its pipeline has not passed",
     "ci_still_running": MergeWait("its pipeline is running"),
     "conflict": "it conflicts with the branch",
@@ -57,10 +57,10 @@ _MERGE_BLOCKERS = {
     "draft_status": MergeWait("it is a draft"),
     "need_rebase": MergeWait("the branch is behind, and the project wants it up to date"),
     "not_approved": MergeWait("an approval is missing"),
-    "preparing": MergeWait("GitLab is still checking whether it can be merged"),
+    "preparing": StillChecking("GitLab is still checking whether it can be merged"),
     "requested_changes": "a reviewer wants changes",
     "status_checks_must_pass": "an external status check has not passed",
-    "unchecked": MergeWait("GitLab is still checking whether it can be merged"),
+    "unchecked": StillChecking("GitLab is still checking whether it can be merged"),
 }
 _PRIVATE_MAIL = re.compile(r"\d+-([\w.-]+)@users\.noreply\.")
 _QUICK_ACTION = re.compile(r"^/", re.MULTILINE)

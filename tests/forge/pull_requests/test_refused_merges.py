@@ -1,11 +1,15 @@
 """An automatic gate that the forge does not let the service merge."""
 
+import sqlite3
+from contextlib import closing
+
 import pytest
 
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests.forge.support.team import make_gate_automatic
 from tests.forge.support.testbed import MEL, eventually
+from tests.servers.gitea import CHECKING
 
 pytestmark = pytest.mark.slow
 
@@ -48,3 +52,25 @@ def test_a_gate_that_the_train_drops_stays_blocked_until_it_merges(asked):
     assert "has dropped it" in status_after_pass(asked).notes[-1].message
     asked.on.merge(MEL, 1)
     assert blocked_by(status_after_pass(asked)) == ()
+
+
+@pytest.mark.parametrize("ground", ["gitea"], indirect=True)
+def test_a_check_for_conflicts_that_never_ends_is_reported(asked, populated):
+    with closing(sqlite3.connect(populated.authority.parent / "gitea.db", isolation_level=None)) as database:
+        (repository,) = database.execute(
+            "SELECT id FROM repository WHERE name = ?", [asked.on.name]
+        ).fetchone()
+        database.execute(
+            f"CREATE TRIGGER stuck AFTER UPDATE ON pull_request WHEN NEW.base_repo_id = {repository} "
+            f"BEGIN UPDATE pull_request SET status = {CHECKING} WHERE id = NEW.id; END"
+        )
+        make_gate_automatic(asked)
+        eventually(lambda: asked.request().commit == asked.on.head(asked.gate()))
+        request = asked.request()
+        assert blocked_by(status_after_pass(asked)) == ()
+        asked.later(minutes=5)
+        chat = status_after_pass(asked)
+        assert (blocked_by(chat), "still checking" in chat.notes[-1].message) == (("MERGE_REFUSED",), True)
+        database.execute("DROP TRIGGER stuck")
+    eventually(lambda: blocked_by(status_after_pass(asked)) == ())
+    assert asked.on.forge.merged_by(request) == asked.on.forge.own_login()
