@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from gitops_rollout.onboarding.deploy.remote_access import build_frontend_rights
 from tests.cluster.support.installation import OURS, install, install_service, service_account_token
 from tests.e2e import monitoring
 from tests.e2e.cluster import HTTP_ROUTES, NAMESPACE, PODS, control_plane, list_objects
@@ -164,6 +165,7 @@ def _configure_service(folder: Path, server: ApiServer, forge: Forge) -> None:
     """Write the settings. The service has only the permissions that deploy/ gives it."""
     server.define(*read_yaml_documents(ROOT / "manifests/crds/revisionrollouts.gitops-rollout.io.yaml"))
     install_service(server, folder)
+    install(server, build_frontend_rights([NAMESPACE]), folder)
     install(server, build_kustomization(ROOT / "deploy/components/status"), folder)
     kubeconfig = folder / "service.kubeconfig"
     kubeconfig.write_text(
