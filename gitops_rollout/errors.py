@@ -145,6 +145,10 @@ class ForgeChanged(Transient):
     reason = "ForgeChanged"
 
 
+class NotPermitted(NotReadable):
+    """The account lacks a permission, so waiting does not help."""
+
+
 class NotServed(NotReadable):
     """The cluster does not serve this kind, so it certainly has no such objects."""
 

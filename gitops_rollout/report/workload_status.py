@@ -440,6 +440,9 @@ def _waiting_for_proof(report: WorkloadReport, abort_command: str) -> Wait:
     if failed and abort_command:
         return Wait(f"the failed check {' and '.join(failed)}", SPEC_OWNER, "merge a fix", abort_command)
     what = "its checks" if any(fact.type is FactType.PASSED for fact in report.unproven) else "the cluster"
+    if any(finding.is_forbidden for finding in unproven_findings(report)):
+        how = "grant the permission that `gitops-rollout doctor` names"
+        return Wait(what, "the cluster's operator", how, abort_command)
     if report.stuck:
         return Wait(what, "the cluster's operator", "fix the cause", abort_command)
     return Wait(what, SERVICE, inspection_command(report), abort_command)

@@ -36,7 +36,7 @@ from urllib3 import HTTPHeaderDict
 from urllib3.exceptions import HTTPError
 
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotPermitted, NotServed
 from gitops_rollout.net.retry_after import Pauses, parse_retry_after
 from gitops_rollout.net.tls import accept_private_authorities
 
@@ -213,7 +213,7 @@ def api_errors(what: str) -> Iterator[None]:
     try:
         yield
     except ForbiddenError:
-        raise NotReadable(f"this account may not access {what}") from None
+        raise NotPermitted(f"this account may not access {what}") from None
     except UnauthorizedError:
         raise ClusterUnavailable("it refuses the credentials") from None
     except DynamicApiError as error:

@@ -130,6 +130,8 @@ class KubernetesCluster:
         try:
             with api_errors("pods/proxy"):
                 return self._get_json(url)
+        except NotReadable:
+            raise
         except ClusterUnavailable as error:
             raise NotReadable(str(error)) from None
 

@@ -119,7 +119,7 @@ class _Evaluator:
         if self.state.autoscaling is None:
             return
         if isinstance(self.autoscalers, Unreadable):
-            yield LIVE, Finding(Answer.UNKNOWN, self.autoscalers.why)
+            yield LIVE, self.autoscalers.finding
             return
         for name in map(_display_name, filter(self._is_pin, self.autoscalers)):
             if name not in pin_items(self.state):

@@ -518,7 +518,7 @@ class FactEvaluator:
         """Evaluate a fact about the replicas of one revision."""
         replicas = self.replicas
         if isinstance(replicas, Unreadable):
-            return Finding(Answer.UNKNOWN, replicas.why)
+            return replicas.finding
         holds, _ = _REPLICA_FACTS[fact_type]
         if not holds(replicas, revision):
             return self._explain_unmet(replicas, revision, fact_type)
@@ -552,11 +552,11 @@ class FactEvaluator:
         at_best = self._best_case_replicas
         if not isinstance(at_best, Unreadable) and holds(at_best, revision):
             probe_errors = (
-                reason.why
+                reason.finding
                 for _, reason in sorted(self.objects.not_serving.items())
                 if isinstance(reason, Unreadable)
             )
-            return Finding(Answer.UNKNOWN, next(probe_errors, ""))
+            return next(probe_errors, Finding(Answer.UNKNOWN))
         return explain(self._explainer(replicas), revision)
 
     @cached_property

@@ -52,7 +52,7 @@ from gitops_rollout.cluster.observe.traffic.route_acceptance import (
 from gitops_rollout.cluster.observe.traffic.router_acknowledgements import RouterReplies
 from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
 from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.errors import ClusterUnavailable, NotPermitted, NotReadable, NotServed
 from gitops_rollout.kinds.observation.owner_label import (
     OWNER_LABEL,
     server_side_selector,
@@ -541,7 +541,7 @@ class ClusterObserver:
         # Cluster-wide reads, such as those of CRDs, are optional, and so are kinds that are not installed.
         if not isinstance(error, NotReadable) or (namespace and not isinstance(error, NotServed)):
             self.failures.add(Failure(Component.CLUSTER, Problem(code="CLUSTER_UNAVAILABLE", message=why)))
-        return Unreadable(why)
+        return Unreadable(why, isinstance(error, NotPermitted))
 
     def _list_unpruned(
         self,

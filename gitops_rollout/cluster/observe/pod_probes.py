@@ -13,7 +13,7 @@ from typing import Protocol
 from gitops_rollout.api.json_values import Json, Object, at, text
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.errors import ClusterUnavailable
+from gitops_rollout.errors import ClusterUnavailable, NotPermitted
 from gitops_rollout.kinds.observation.observer import WorkloadObserver
 
 _PARALLEL_PROBES = 16
@@ -43,7 +43,8 @@ def find_non_serving_pods(
             expected_models = kind_observer.expected_models(pod, manifest, ready_pods)
             return kind_observer.why_not_serving(get_from_pod, expected_models)
         except ClusterUnavailable as error:
-            return Unreadable(f"{text(at(pod, 'metadata', 'name'))} does not report it: {error}")
+            why = f"{text(at(pod, 'metadata', 'name'))} does not report it: {error}"
+            return Unreadable(why, isinstance(error, NotPermitted))
 
     with ThreadPoolExecutor(_PARALLEL_PROBES) as pool:
         probes = {

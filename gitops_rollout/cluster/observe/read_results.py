@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.rollout.state.facts import Answer, Finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -10,6 +11,11 @@ class Unreadable:
     """A failed read, with the reason in `why`. A fact that depends on it is unknown, never yes or no."""
 
     why: str
+    is_forbidden: bool = False
+
+    @property
+    def finding(self) -> Finding:
+        return Finding(Answer.UNKNOWN, self.why, is_forbidden=self.is_forbidden)
 
 
 type Live = Object | Unreadable | None

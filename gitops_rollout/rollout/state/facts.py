@@ -162,6 +162,8 @@ class Finding:
     """Whether the probe is undecided because a request for log-probabilities has ended the engine."""
     uncompared: tuple[tuple[str, str], ...] = field(default=(), kw_only=True, compare=False)
     """Stable's models whose answers the probe has not compared, each with the reason."""
+    is_forbidden: bool = field(default=False, kw_only=True, compare=False)
+    """Whether the answer is unknown because the account lacks a permission."""
 
     def with_uncompared(self, model: str, reason: str) -> Finding:
         return replace(self, uncompared=(*self.uncompared, (model, reason)))

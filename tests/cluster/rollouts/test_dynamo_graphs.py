@@ -52,6 +52,15 @@ def test_a_graph_advances_only_while_its_pods_and_frontends_serve(graphs: Stage)
     assert (graphs.merged, graphs.images()) == (["canary", "half", "all"], {NEW: 8})
 
 
+def test_a_step_that_waits_for_a_permission_asks_for_it(graphs: Stage) -> None:
+    graphs.until("Stable")
+    graphs.as_shipped("gitops-rollout-observe")
+    graphs.change("1.1.0", "1.2.0", "assist.yaml")
+    status = status_of(graphs.until("WaitingForProof", merges=0))
+    assert "may not access pods/proxy" in status.message
+    assert "grant the permission" in str(status.waiting)
+
+
 def test_a_step_whose_sync_is_paused_is_not_rejected_and_then_finishes(graphs: Stage) -> None:
     graphs.until("Stable")
     graphs.change("1.1.0", "1.2.0", "assist.yaml")

@@ -18,7 +18,7 @@ from gitops_rollout.rollout.state.planned_counts import CountOwner
 def check_replicas_co_owned(live: Live, names: Collection[str]) -> Finding:
     """Check that a manager other than the GitOps tool owns the replica count of each named component."""
     if live is None or isinstance(live, Unreadable):
-        return Finding(Answer.UNKNOWN, live.why if live is not None else "it is not in the cluster")
+        return live.finding if live is not None else Finding(Answer.UNKNOWN, "it is not in the cluster")
     appliers = appliers_of(live)
     others: list[str] = []
     for name in sorted(names):

@@ -89,7 +89,7 @@ def check_stable_restorable(
         return Finding(Answer.YES)
     command = _LIST_COMMAND.format(key.namespace)
     if isinstance(controller_revisions, Unreadable):
-        return Finding(Answer.UNKNOWN, controller_revisions.why)
+        return controller_revisions.finding
     matching = _named(current, controller_revisions)
     if not matching:
         return Finding(Answer.NO, f"{_RISK}: its revision {current} is gone", inspect_command=command)

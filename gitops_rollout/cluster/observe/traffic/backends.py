@@ -97,7 +97,7 @@ class BackendChecker:
         elif all(at(port, "port") != pool.picker.port for port in sequence(at(service, "spec", "ports"))):
             yield Finding(Answer.NO, f"the Service of {title} has no port {pool.picker.port}")
         elif isinstance(ready := self._has_ready_endpoint(service), Unreadable):
-            yield Finding(Answer.UNKNOWN, ready.why)
+            yield ready.finding
         elif not ready:
             command = f"kubectl describe service {pool.picker_name} -n {self.namespace}"
             yield Finding(Answer.NO, f"{title} has no ready endpoint", inspect_command=command)
@@ -160,4 +160,4 @@ class BackendChecker:
 def _describe_absent(title: str, live: Unreadable | None) -> Finding:
     if live is None:
         return Finding(Answer.NO, f"{title} is not in the cluster")
-    return Finding(Answer.UNKNOWN, live.why)
+    return live.finding

@@ -109,7 +109,7 @@ def _model_route_obstacles(
     if status.answer is not Answer.YES:
         yield Finding(status.answer, status.message)
     if isinstance(objects, Unreadable):
-        yield Finding(Answer.UNKNOWN, objects.why)
+        yield objects.finding
         return
     if not isinstance(live, dict) or state.routed is None or gateway is None or gateway.model_routing is None:
         return
@@ -136,7 +136,7 @@ def check_model_route_uncontested(
     if (finding := check_no_rival_route(gateway, namespace, view.objects)).answer is not Answer.YES:
         return finding
     if isinstance(view.template_pods, Unreadable):
-        return Finding(Answer.UNKNOWN, view.template_pods.why)
+        return view.template_pods.finding
     if foreign := sorted({*map(_name, view.template_pods)} - {*map(_name, own_pods)}):
         name = routing_of(gateway).server_name
         message = f"ModelServer {name} also selects {foreign[0]}, which would lose its traffic"
@@ -147,7 +147,7 @@ def check_model_route_uncontested(
 def check_no_rival_route(gateway: Gateway, namespace: str, objects: RouterObjects | Unreadable) -> Finding:
     """Check that no other ModelRoute matches all requests of a rule that leads to the workload."""
     if isinstance(objects, Unreadable):
-        return Finding(Answer.UNKNOWN, objects.why)
+        return objects.finding
     for key, takes_all in rival_routes(namespace, gateway, objects.routes):
         if takes_all:
             return Finding(
@@ -169,7 +169,7 @@ def check_pods_served(
 ) -> Finding:
     """Check that the router knows these pods, and that no ModelRoute on these Gateways reaches them."""
     if isinstance(objects, Unreadable):
-        return Finding(Answer.UNKNOWN, objects.why)
+        return objects.finding
     for pod in pods:
         servers = [
             key for key, server in objects.servers.items() if _selects(match_labels(server.get("spec")), pod)

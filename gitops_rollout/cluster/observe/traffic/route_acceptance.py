@@ -80,7 +80,7 @@ def _find_obstacles(
 ) -> Iterator[Finding]:
     """Yield a finding for each obstacle to acceptance."""
     if isinstance(route, Unreadable):
-        yield Finding(Answer.UNKNOWN, route.why)
+        yield route.finding
         return
     if route is None:
         yield Finding(Answer.NO, "its HTTPRoute is not in the cluster")
@@ -100,7 +100,7 @@ def _find_obstacles(
     }
     for name, pool in sorted(pools.items()):
         if isinstance(pool, Unreadable):
-            yield Finding(Answer.UNKNOWN, pool.why)
+            yield pool.finding
         elif pool is None:
             yield Finding(Answer.NO, f"InferencePool {name} is not in the cluster")
         else:

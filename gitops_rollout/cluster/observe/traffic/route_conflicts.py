@@ -21,7 +21,7 @@ def check_route_uncontested(route_settings: Gateway, namespace: str, routes: Lis
     the route that the user allows it to take over from. `routes` holds all HTTPRoutes of the cluster.
     """
     if isinstance(routes, Unreadable):
-        return Finding(Answer.UNKNOWN, routes.why)
+        return routes.finding
     findings = (_check_route(settings, namespace, routes) for settings in route_settings.routes)
     return next((finding for finding in findings if finding.answer is Answer.NO), Finding(Answer.YES))
 

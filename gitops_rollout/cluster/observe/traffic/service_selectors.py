@@ -23,7 +23,7 @@ class LiveServices:
         for name, selector in published_selectors(self.state).items():
             live = self.live.get(name)
             if isinstance(live, Unreadable):
-                return Finding(Answer.UNKNOWN, live.why)
+                return live.finding
             if live is None and name in list_route_services(self.state):
                 return Finding(Answer.NO, f"Service {name} is not in the cluster")
             if live is not None and at(live, "spec", "selector") != selector:
