@@ -52,6 +52,13 @@ def test_good_rollout_waits_and_then_finishes(shape):
         assert (back.head, world.snapshot.state.stable) == (down.head, down.state.offered), moment.tick
 
 
+def test_a_router_policy_that_cannot_be_published_does_not_restart_the_soak():
+    moments = moments_of_rollout(sweep_source("in-place-routed", "unattended", "Cluster"))
+    moment = next(each for each in moments if each.snapshot.state.published.traffic_percent == 100)
+    world, down, _ = lose_git(moment)
+    assert (world.violations, world.snapshot.state.stable) == ([], down.state.offered)
+
+
 @pytest.mark.parametrize("cause", ["abort", "manual abort", "check"])
 @pytest.mark.parametrize("shape", SHAPES)
 def test_stop_at_every_moment_is_recorded_and_breaks_no_invariant(shape, cause):

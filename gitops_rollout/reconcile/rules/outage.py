@@ -173,9 +173,11 @@ def _lowers_traffic(before: State, after: State) -> bool:
 
 
 def _advances(before: State, after: State) -> bool:
+    """Return whether a plan moves on. It is not published, so its clocks must not replace those in effect."""
     old, new = before.published, after.published
     has_more_traffic = new.traffic_percent > old.traffic_percent
-    return has_more_traffic or (old.step, old.partition) != (new.step, new.partition)
+    rebinds_routers = after.bindings != before.bindings and not _lowers_traffic(before, after)
+    return has_more_traffic or rebinds_routers or (old.step, old.partition) != (new.step, new.partition)
 
 
 def _find_stop(inputs: PlanInput, before: State, after: State, seen: Observation) -> EmergencyStop | None:
