@@ -190,8 +190,8 @@ class Ledger:
 
     def with_scaling(self, before: Thresholds, after: Thresholds) -> Ledger:
         """Record a change of the replica counts."""
-        earlier = {**before, **(self.fewest_replicas or {})}
-        fewest = {name: min(count, earlier.get(name, count)) for name, count in after.items()}
+        known = (after, before, self.fewest_replicas or {})
+        fewest = {name: min(counts[name] for counts in known if name in counts) for name in after}
         return replace(self, replicas_changed=True, fewest_replicas=fewest)
 
     def needed_replicas(self, kind: Kind, state: State, revision: str | None = None) -> Thresholds:

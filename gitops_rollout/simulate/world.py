@@ -696,7 +696,14 @@ def _record_scaling(ledger: Ledger, kind: Kind, old: State, new: State) -> Ledge
     before, after = (kind.counts(state.accepted.controls) for state in (old, new))
     is_other = kind.parallel is not None and counted_revision(kind, old) != counted_revision(kind, new)
     was, now = (kind.counts(controls_of(kind, state, new.stable)) for state in (old, new))
-    return ledger if is_other and before != after and was == now else ledger.with_scaling(before, after)
+    if is_other and before != after and was == now:
+        return ledger
+    # During a rollback the source scales stable alone, while the accepted counts stay the candidate's.
+    fewest = dict(before)
+    for name in before.keys() & after.keys() & was.keys() & now.keys():
+        if was[name] < now[name]:
+            fewest[name] = min(before[name], after[name] * was[name] // now[name])
+    return ledger.with_scaling(fewest, after)
 
 
 def _carry_approvals(ledger: Ledger, old: State, new: State) -> Ledger:

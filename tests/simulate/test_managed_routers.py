@@ -61,6 +61,10 @@ def test_no_fault_breaks_an_invariant_of_managed_routers(group: str) -> None:
     assert sample_findings("told", FAULT_GROUPS[group]) == []
 
 
+def test_stable_may_load_after_the_source_has_scaled_it_up_during_a_rollback() -> None:
+    assert run_findings("told", FAULT_GROUPS["people"], 0) == []
+
+
 @pytest.mark.parametrize(("fault", "seed"), [("reverts", 3), ("force-push", 0)])
 def test_workers_that_people_remove_in_place_are_not_blamed_on_the_service(fault: str, seed: int) -> None:
     assert run_findings("in-place-told", fault, seed) == []
