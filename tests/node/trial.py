@@ -46,7 +46,7 @@ def cluster_with_services(node_with_services, tmp_path_factory):
     with tarfile.open(folder / "prometheus.tar", "w") as archive:
         archive.add(program("upstream-prometheus"), "prometheus")
     base = node.registry.add(BASE_LAYER)
-    node.registry.push("python", {"Env": ["PATH=/usr/bin"]}, base)
+    node.registry.push("python", {"Env": ["PATH=/usr/local/bin:/usr/bin"]}, base)
     node.registry.push(
         "prometheus", {"Entrypoint": ["/prometheus"]}, node.registry.add(folder / "prometheus.tar")
     )
