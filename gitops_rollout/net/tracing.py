@@ -15,6 +15,11 @@ from gitops_rollout.errors import BadSettings
 
 log = logging.getLogger("gitops_rollout")
 _ENDPOINT_VARIABLES = ("OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
+_SESSION_VARIABLES = (
+    "OTEL_PYTHON_EXPORTER_OTLP_HTTP_CREDENTIAL_PROVIDER",
+    "OTEL_PYTHON_EXPORTER_OTLP_HTTP_TRACES_CREDENTIAL_PROVIDER",
+)
+"""They name a plugin with a session of its own, which the exporter would ignore if it got ours."""
 _ACTIVE_TRACER: list[Any] = []
 """Holds the tracer while tracing is on, and is empty otherwise."""
 
@@ -33,12 +38,15 @@ def start_tracing() -> Callable[[], None]:
         from opentelemetry.sdk.trace.export import BatchSpanProcessor  # noqa: PLC0415
     except ImportError:
         raise BadSettings(f"{_ENDPOINT_VARIABLES[0]}: install gitops-rollout[otel], or unset it") from None
+    from gitops_rollout.net.http import open_session  # noqa: PLC0415  # requests is slow to load
+
+    session = None if any(os.environ.get(name) for name in _SESSION_VARIABLES) else open_session()
     otel_log = logging.getLogger("opentelemetry")
     otel_log.propagate = False
     otel_log.addHandler(_WarnOnceHandler())
     attributes = {"service.name": "gitops-rollout", "service.version": __version__}
     provider = TracerProvider(resource=Resource.create(attributes), shutdown_on_exit=False)
-    provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter()))
+    provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter(session=session)))
     _ACTIVE_TRACER.append(provider.get_tracer("gitops_rollout", __version__))
 
     def stop() -> None:

@@ -34,6 +34,7 @@ from gitops_rollout.cluster.client.permissions import KubernetesAccess
 from gitops_rollout.cluster.client.proxy_access import load_pod_proxy
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.providers.factory import open_forge
+from gitops_rollout.net.tracing import span, start_tracing
 from gitops_rollout.probe.client import PodClient
 from gitops_rollout.probe.judge import Call
 from gitops_rollout.probe.targets import Target
@@ -147,8 +148,22 @@ def call_router(server):
     HttpRouters(server.ca.parents[1], 30).send([call])
 
 
+def call_collector(server):
+    variables = {"ENDPOINT": server.url, "CERTIFICATE": str(server.ca), "TIMEOUT": "1"}
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        for name, value in variables.items():
+            monkeypatch.setenv(f"OTEL_EXPORTER_OTLP_{name}", value)
+        for name in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):  # the exporter would prefer them
+            monkeypatch.delenv(name, raising=False)
+        stop = start_tracing()
+        with span("pass"):
+            pass
+        stop()
+
+
 each_client = pytest.mark.parametrize(
-    "call", [call_cluster, call_pod_proxy, call_prometheus, call_forge, call_receiver, call_router]
+    "call",
+    [call_cluster, call_pod_proxy, call_prometheus, call_forge, call_receiver, call_router, call_collector],
 )
 
 
