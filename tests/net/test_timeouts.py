@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
+import jwt
 import pytest
 
 from gitops_rollout.analysis.prometheus_client import PrometheusClient
@@ -45,6 +46,7 @@ from gitops_rollout.router.client.http_client import HttpRouters
 from gitops_rollout.service.notifications.http_receiver import HttpReceiver
 from tests.git.conftest import BOT
 from tests.project.checkout import ROOT
+from tests.servers.ports import reserve_port
 
 NOW = datetime(2026, 5, 1, tzinfo=UTC)
 
@@ -209,6 +211,18 @@ def test_hanging_credential_plugin_times_out_and_is_not_started_twice(
         with pytest.raises(ClusterUnavailable, match="credential plugin timed out"):
             connection.load_client_configuration(settings)
     assert started.read_text(encoding="utf-8") == "on\n"
+
+
+def test_unreachable_identity_provider_causes_a_transient_error(hole: BlackHole) -> None:
+    settings = hole.cluster
+    config = json.loads(Path(settings.kubeconfig or "").read_text(encoding="utf-8"))
+    with reserve_port() as port:
+        expired = jwt.encode({"exp": 1}, None, "none")
+        provider = {"id-token": expired, "idp-issuer-url": f"http://127.0.0.1:{port}"}
+        config["users"][0]["user"] = {"auth-provider": {"name": "oidc", "config": provider}}
+        Path(settings.kubeconfig or "").write_text(json.dumps(config), encoding="utf-8")
+        with pytest.raises(ClusterUnavailable, match="identity provider"):
+            connection.load_client_configuration(settings)
 
 
 @pytest.mark.timeout(60)

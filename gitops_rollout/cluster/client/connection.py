@@ -164,7 +164,7 @@ Callers share a running one, so that a plugin never runs twice at once.
 def load_client_configuration(settings: ClusterSettings) -> Configuration:
     """Load the server's address and our credentials, without contacting the server.
 
-    Raises BadSettings, or ClusterUnavailable if a credential plugin hangs.
+    Raises BadSettings, or ClusterUnavailable if a credential plugin or an identity provider does not answer.
     """
     if settings.context is None:
         return _load_configuration(settings)
@@ -198,6 +198,8 @@ def _load_configuration(settings: ClusterSettings) -> Configuration:
         if settings.optional:
             raise ClusterUnavailable(f"this machine has no credentials for it ({error})") from None
         raise BadSettings(f"cluster: {error}") from None
+    except HTTPError as error:  # an expired OIDC token is refreshed while the kubeconfig loads
+        raise ClusterUnavailable(f"its identity provider does not answer ({type(error).__name__})") from None
     config.retries = False
     # Unless it has been assigned, the client searches the environment for the proxy before every request.
     config.proxy = config.proxy
