@@ -83,7 +83,7 @@ def check_crds(
 def _check_fields(crd: Object | Unreadable, version: str, manifests: Sequence[Object]) -> Finding:
     """Check the published objects against the schema of one version of their CRD."""
     if isinstance(crd, Unreadable):
-        return Finding(Answer.UNKNOWN, crd.why)
+        return crd.finding
     versions = sequence(at(crd, "spec", "versions"))
     schema = next(
         (at(served, "schema", "openAPIV3Schema") for served in versions if at(served, "name") == version), {}
@@ -170,7 +170,7 @@ def _check_services(observer: ClusterObserver, key: WorkloadKey, gateway: Gatewa
         metadata: Object = {"name": name, "namespace": key.namespace}
         live = observer.live({"apiVersion": "v1", "kind": "Service", "metadata": metadata})
         if isinstance(live, Unreadable):
-            return Finding(Answer.UNKNOWN, live.why)
+            return live.finding
         if live is None:
             return Finding(Answer.NO, f"Service {name} is not in the cluster")
     return Finding(Answer.YES, f"Service {', '.join(gateway.services)} is in the cluster")

@@ -435,7 +435,7 @@ class FactEvaluator:
         return (
             self._services.check()
             if combined.answer is Answer.YES and self.state.followed_services
-            else Finding(combined.answer, combined.message)
+            else combined.finding
         )
 
     def _check_partitions_supported(self) -> Finding:
@@ -444,8 +444,10 @@ class FactEvaluator:
         """
         crd = self.objects.crd
         live = next((live for _, live in self._workload_objects), None)
-        if isinstance(crd, Unreadable) or isinstance(live, Unreadable):
-            return Finding(Answer.UNKNOWN, crd.why if isinstance(crd, Unreadable) else "")
+        if isinstance(crd, Unreadable):
+            return crd.finding
+        if isinstance(live, Unreadable):
+            return live.finding
         if self.kind.observed.keeps_partitions(crd or {}, live or {}):
             return Finding(Answer.YES)
         return Finding(Answer.NO, "its CRD or its status does not support per-component partitions")
@@ -488,7 +490,9 @@ class FactEvaluator:
 
     def _check_drained(self, revision: str) -> Finding:
         """Check that the route is accepted, and that its drain time has passed or no sender is left."""
-        if self._check_accepted().answer is not Answer.YES:
+        if (accepted := self._check_accepted()).is_forbidden:
+            return accepted
+        if accepted.answer is not Answer.YES:
             return Finding(Answer.UNKNOWN, "its route is not in effect yet")
         if senders := self._list_stopped_senders(revision):
             return self._check_senders_gone(revision, senders)
@@ -506,10 +510,9 @@ class FactEvaluator:
         return sorted(name for name in senders if not kept.get(name))
 
     def _check_senders_gone(self, revision: str, senders: Collection[str]) -> Finding:
-        pods = self._observed_pods()
-        if pods is None:
-            return Finding(Answer.UNKNOWN, "its pods cannot be listed")
-        for pod in pods:
+        if isinstance(self.replicas, Unreadable):
+            return replace(self.replicas.finding, description="its pods cannot be listed")
+        for pod in self._observed_pods() or ():
             if pod.component in senders and (revision in pod.revisions or not pod.revisions):
                 return Finding(Answer.NO, f"pod {pod.name} has not ended, and may still need the workers")
         return Finding(Answer.YES, f"the pods of {', '.join(senders)} are gone")

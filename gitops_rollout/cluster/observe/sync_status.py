@@ -6,7 +6,7 @@ spellings and changes by mutating webhooks do not count as edits (see `find_drif
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, text
 from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
@@ -16,7 +16,7 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION
 from gitops_rollout.output.object_names import change_number_of
 from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.rollout.state.facts import Answer, Finding
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,22 +28,28 @@ class SyncStatus:
     message: str
     tool_error: str = ""
     """The error of the Flux or Argo CD object that should have synced it. `message` includes it."""
+    is_forbidden: bool = False
+    """Whether the answer is unknown because the account lacks a permission."""
+
+    @property
+    def finding(self) -> Finding:
+        return Finding(self.answer, self.message, is_forbidden=self.is_forbidden)
 
 
 SYNCED = SyncStatus(Answer.YES, "Applied", "the cluster matches the output branch")
 _WORST_FIRST = (Answer.NO, Answer.UNKNOWN, Answer.YES)
 
 
-def unknown_sync_status(why: str) -> SyncStatus:
+def unknown_sync_status(why: str, *, is_forbidden: bool = False) -> SyncStatus:
     """Build the status for an object that could not be read. It never counts as synced."""
-    return SyncStatus(Answer.UNKNOWN, "Unknown", why)
+    return SyncStatus(Answer.UNKNOWN, "Unknown", why, is_forbidden=is_forbidden)
 
 
 def sync_status_of(published: Object, live: Live) -> SyncStatus:
     """Return the sync status of a published object whose live state may be unknown."""
-    return (
-        unknown_sync_status(live.why) if isinstance(live, Unreadable) else compare_with_live(published, live)
-    )
+    if isinstance(live, Unreadable):
+        return unknown_sync_status(live.why, is_forbidden=live.is_forbidden)
+    return compare_with_live(published, live)
 
 
 def is_unapplied(published: Object, live: Live) -> bool:
@@ -70,7 +76,7 @@ def compare_with_live(published: Object, live: Object | None) -> SyncStatus:
 def unpruned_statuses(unpruned: Listed) -> Iterator[SyncStatus]:
     """Yield a status for each object that was removed from the output but is still in the cluster."""
     if isinstance(unpruned, Unreadable):
-        yield unknown_sync_status(unpruned.why)
+        yield unknown_sync_status(unpruned.why, is_forbidden=unpruned.is_forbidden)
         return
     for live in unpruned:
         message = f"{_display_name(live)} has left the output, but no sync has pruned it yet"
@@ -87,7 +93,7 @@ def worst_sync_status(statuses: Iterable[SyncStatus]) -> SyncStatus:
         len({status.message for status in all_statuses if status.answer is worst_first[0].answer}) - 1
     )
     more = f", and {other_messages} more" if other_messages else ""
-    return SyncStatus(worst_first[0].answer, worst_first[0].reason, f"{worst_first[0].message}{more}")
+    return replace(worst_first[0], message=f"{worst_first[0].message}{more}")
 
 
 def _check_change_number(name: str, published: Object, live: Object) -> SyncStatus | None:

@@ -107,7 +107,7 @@ def _model_route_obstacles(
 ) -> Iterator[Finding]:
     status, objects, gateway = sync_status_of(published, live), view.objects, routing.published_route(state)
     if status.answer is not Answer.YES:
-        yield Finding(status.answer, status.message)
+        yield status.finding
     if isinstance(objects, Unreadable):
         yield objects.finding
         return

@@ -7,7 +7,7 @@ the pool's own status (Gateway API Inference Extension).
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER, profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -89,7 +89,8 @@ def _find_obstacles(
     for parent in attached:
         controller = controllers.get(parent.namespaced_name, "") if parent.is_gateway else ""
         if isinstance(controller, Unreadable):
-            yield Finding(Answer.UNKNOWN, f"the controller of {parent} is unknown: {controller.why}")
+            description = f"the controller of {parent} is unknown: {controller.why}"
+            yield replace(controller.finding, description=description)
         elif not is_kthena_router(controller):
             yield from _check_parent_status(route, "HTTPRoute", parent, controller)
     # Check each Gateway once, even if the route is attached to several of its listeners.
