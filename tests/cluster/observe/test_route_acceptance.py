@@ -81,3 +81,10 @@ def test_an_unreadable_object_makes_acceptance_unknown() -> None:
         route(parent_status(*BOTH)), {}, {("infra", "edge"): Unreadable("no right")}
     )
     assert unknown.answer is Answer.UNKNOWN
+
+
+@pytest.mark.parametrize("is_forbidden", [False, True])
+def test_unreadable_gateway_tells_a_missing_permission_from_an_outage(is_forbidden: bool) -> None:
+    controllers = {("infra", "edge"): Unreadable("cannot read it", is_forbidden)}
+    finding = check_route_accepted(route(parent_status(*BOTH)), {}, controllers)
+    assert (finding.answer, finding.is_forbidden) == (Answer.UNKNOWN, is_forbidden)

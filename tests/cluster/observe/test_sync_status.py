@@ -9,10 +9,13 @@ from hypothesis import strategies as st
 
 from gitops_rollout.cluster.observe.fields.drift import differences
 from gitops_rollout.cluster.observe.fields.managers import managers_of
+from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.sync_status import (
     SYNCED,
     compare_with_live,
+    sync_status_of,
     unknown_sync_status,
+    unpruned_statuses,
     worst_sync_status,
 )
 from gitops_rollout.rollout.state.facts import Answer
@@ -179,3 +182,11 @@ def test_prune_protection_that_is_not_synced_yet_is_no_edit_in_the_cluster() -> 
     assert (
         compare_with_live(copy("Prune=false,Delete=false"), copy("Delete=false")).reason == "WaitingForSync"
     )
+
+
+@pytest.mark.parametrize("is_forbidden", [False, True])
+def test_status_of_several_objects_tells_a_missing_permission_from_an_outage(is_forbidden: bool) -> None:
+    failed = Unreadable("cannot read it", is_forbidden)
+    for status in (sync_status_of(published(), failed), *unpruned_statuses(failed)):
+        finding = worst_sync_status([SYNCED, status]).finding
+        assert (finding.answer, finding.is_forbidden) == (Answer.UNKNOWN, is_forbidden)
