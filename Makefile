@@ -155,7 +155,7 @@ test-wheel:
 test-oldest: $(INSTALLED)
 	.ci/oldest-dependencies
 
-test-upstream: programs prometheus
+test-upstream: programs prometheus dynamo
 	tests/e2e/isolated $(BIN)/pytest tests/upstream
 	tests/e2e/isolated $(BIN)/pytest tests/cluster/sync_tools tests/abort/outage tests/manual/test_production*.py \
 		-k "real-flux or real-argocd"
