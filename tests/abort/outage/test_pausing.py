@@ -25,6 +25,11 @@ def name_a_hub(team):
     team.settings.write_text(yaml.safe_dump(settings))
 
 
+def has_candidate_pods(team):
+    pods = team.server.ask("GET", f"/api/v1/namespaces/{NAMESPACE}/pods").body["items"]
+    return any(BAD in pod["spec"]["containers"][0]["image"] for pod in pods)
+
+
 @pytest.mark.parametrize("tool", TOOLS)
 @pytest.mark.parametrize(("route", "is_central"), [("Service", False), ("ModelRoute", True)])
 def test_route_stays_on_stable_until_its_sync_is_resumed(start, tool, route, is_central):
@@ -44,6 +49,7 @@ def test_route_stays_on_stable_until_its_sync_is_resumed(start, tool, route, is_
         team.commit(BAD, **policy)
         until(lambda: team.workload()["state"] == "Soaking")
         shared = read_route()
+        assert has_candidate_pods(team)
         with team.gitea.stopped():
             pause, move = commands = list_printed(team("abort", "chat").out)
             assert (pause.split()[2], move.split()[2]) == ("hub" if is_central else "test", "test")
@@ -54,5 +60,7 @@ def test_route_stays_on_stable_until_its_sync_is_resumed(start, tool, route, is_
             assert team("abort", "chat").code == 0
         until(lambda: team.workload()["state"] in ("RollingBack", "Aborted"))
         assert resume_syncs(team) == 1
-        time.sleep(5)
-        assert read_route() != shared
+        for _ in range(25):
+            # A finished abort restores the user's own selector, which then matches only stable.
+            assert read_route() != shared or not has_candidate_pods(team)
+            time.sleep(0.2)
