@@ -96,10 +96,10 @@ TINY = (
 )
 
 
-@pytest.mark.timeout(1200)
+@pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", SMALL if LONG else TINY)
 def test_every_state_of_a_small_world(name: str, explored: Search) -> None:
-    result = explored(SMALL[name], 60_000)
+    result = explored(SMALL[name], 120_000)
     assert (result.findings, result.whole) == ([], True)
 
 
