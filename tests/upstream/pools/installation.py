@@ -30,6 +30,9 @@ spec:
   gatewayClassName: agentgateway
   listeners: [{name: http, protocol: HTTP, port: %d, allowedRoutes: {namespaces: {from: All}}}]
 """
+# agentgateway 1.1 opens a connection to the picker for each request. By default it keeps them for 90 seconds,
+# which uses up the open files of the process that forwards them.
+PROXY_CONFIG = {"backend": {"poolIdleTimeout": "1s"}}
 
 
 def render_chart(
@@ -71,7 +74,7 @@ def serve_gateway(server: ApiServer, kubeconfig: Path, folder: Path) -> Iterator
         proxy = {"XDS_ADDRESS": f"http://127.0.0.1:{xds_port}", "NAMESPACE": "default", "GATEWAY": "edge"}
         for command, env, listens_on in (
             ([path_from("AGENTGATEWAY_CONTROLLER")], controller, xds_port),
-            ([path_from("AGENTGATEWAY_PROXY"), "-c", json.dumps({"config": {}})], proxy, port),
+            ([path_from("AGENTGATEWAY_PROXY"), "-c", json.dumps({"config": PROXY_CONFIG})], proxy, port),
         ):
             files = {
                 "/etc/resolv.conf": b"nameserver 127.0.0.1\n",
