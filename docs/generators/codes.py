@@ -28,21 +28,18 @@ may change.
 
 def render_page() -> str:
     states, *codes = load_topics()
-    tables = [
-        _topic_lines(states, "state", {"what": "meaning", "do": "what to do"}),
-        *(_topic_lines(topic, "code", {"what": "meaning"}) for topic in codes),
-    ]
+    tables = [_topic_lines(states, "state"), *(_topic_lines(topic, "code") for topic in codes)]
     return _HEADER + "".join(f"{line}\n" for table in tables for line in table)
 
 
-def _topic_lines(topic: Topic, noun: str, columns: dict[str, str]) -> Iterator[str]:
+def _topic_lines(topic: Topic, noun: str) -> Iterator[str]:
     yield f"\n## {topic.title}\n"
     if topic.intro:
         yield fill(topic.intro, 120, break_on_hyphens=False) + "\n"
-    yield f"| {noun} | {' | '.join(columns.values())} |"
-    yield "|---" * (len(columns) + 1) + "|"
+    yield f"| {noun} | meaning |"
+    yield "|---|---|"
     for name, entry in topic.entries.items():
-        yield f"| `{name}` | {' | '.join(entry[key] for key in columns)} |"
+        yield f"| `{name}` | {entry['what']} |"
 
 
 def render_alerts() -> str:
