@@ -1,6 +1,7 @@
 """Invariants of routes and pools at every commit, under random sequences of user actions."""
 
 from itertools import pairwise
+from math import ceil
 
 import pytest
 from hypothesis import example, given
@@ -60,7 +61,19 @@ def protected_pools_are_not_removed(before: Moment, after: Moment) -> bool:
 
 
 def commit_moves_pods_or_traffic_but_not_both(before: Moment, after: Moment) -> bool:
-    return spec(before.workload) == spec(after.workload) or spec(before.route) == spec(after.route)
+    moves_both = spec(before.workload) != spec(after.workload) and spec(before.route) != spec(after.route)
+    return not moves_both or is_safe_in_either_order(before, after)
+
+
+def is_safe_in_either_order(before: Moment, after: Moment) -> bool:
+    """An abort may grow stable, and give it the traffic that the pods which it already has can carry."""
+    stable = str(at(after.record, "state", "stable"))
+    old_share, new_share = (moment.sent(PLAIN).get(stable, 0) for moment in (before, after))
+    return (
+        at(after.record, "state", "offered") is None
+        and after.running(stable) > before.running(stable)
+        and old_share < new_share <= ceil(100 * before.running(stable) / sum(before.pods.values()))
+    )
 
 
 def pool_specs_never_change(before: Moment, after: Moment) -> bool:
@@ -126,6 +139,7 @@ INVARIANTS = [
 
 @given(moves=runs())
 @example(moves=FULL)
+@example(moves=[*FULL[:8], ("abort", None)])
 @example(moves=[*FULL[:-1], ("abort", None), ("merge", None), ("merge", None), ("merge", None)])
 @example(moves=[*FULL[:-1], ("image", "engine:a"), ("later", 11), ("later", 11), ("merge", None)])
 @example(moves=[*FULL[:-1], ("image", "engine:c"), ("merge", None), ("merge", None)])
