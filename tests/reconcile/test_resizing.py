@@ -483,3 +483,19 @@ def test_diff_warns_of_rounds_whose_sizes_do_not_divide(tmp_path, old, new, warn
         (tmp_path / str(tag) / "chat.yaml").write_text("---\n".join((chat(tag, groups, gpus=gpus), policy)))
     result = run("diff", str(tmp_path / "0"), str(tmp_path / "1"))
     assert ("cannot be replaced evenly" in " ".join((result.out + result.err).split())) == warns
+
+
+@pytest.mark.parametrize("is_retried", [True, False], ids=["retry", "newer-revision"])
+def test_count_alone_scales_stable_while_the_next_attempt_waits_for_an_abort(world, is_retried):
+    start(world, spec=chat(1, 8))
+    change(world, 2, 8)
+    merge(world)
+    world.poll(Command.ABORT)
+    tag = 2 if is_retried else 3
+    if is_retried:
+        world.poll(Command.RETRY)
+    else:
+        change(world, tag, 8)
+    assert 2 in published(world)
+    assert DEFERRED not in codes(change(world, tag, 6))
+    assert published(world)[1] == 6

@@ -117,6 +117,8 @@ class Stage:
         default=None, repr=False, compare=False
     )
     """A cache of the published state that was read last."""
+    unscaled_controls: Object | None = field(default=None, kw_only=True)
+    """What a search of the source's history finds: the controls before the last commits that only scale."""
 
     commit = "c0ffee"
     """The source's head. Only its order relative to a veto matters, so only then does a change move it."""
@@ -149,6 +151,7 @@ class Stage:
             "test",
             command,
             uses_pull_requests=self.reviewed,
+            search_controls=lambda *_: self.unscaled_controls,
         )
 
     def head(self) -> PublishedState | Unpublished:

@@ -110,6 +110,7 @@ class RouterOnlySimulation:
             case "merge" if self.stage.gate is not None:
                 self.stage.merge(settle=False)
             case "router" | "workers" | "sizes":
+                self.stage.unscaled_controls = accepted(mapping(self.stage.wanted), DYNAMO_GRAPH).controls
                 setattr(self, "span" if name == "sizes" else name, value)
                 self.stage.source(router_only.graph(self.router, self.workers, SPANS[self.span]))
             case "policy":
@@ -213,6 +214,7 @@ def test_invariants_hold_at_every_commit(begun: tuple[str, ...], moves: list[Mov
 
 
 @given(begun=BEGUN, moves=runs(OF_ROUTERS))
+@example(begun=ROUTER_GATES[:2], moves=[("abort", None), ("retry", None), ("sizes", "more")])
 @drawn(10)
 def test_while_only_routers_change_every_commit_has_the_workers_of_the_source(
     begun: tuple[str, ...], moves: list[Move]
