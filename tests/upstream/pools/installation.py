@@ -30,9 +30,6 @@ spec:
   gatewayClassName: agentgateway
   listeners: [{name: http, protocol: HTTP, port: %d, allowedRoutes: {namespaces: {from: All}}}]
 """
-# agentgateway 1.1 opens a connection to the picker for each request. By default it keeps them for 90 seconds,
-# which uses up the open files of the process that forwards them.
-PROXY_CONFIG = {"backend": {"poolIdleTimeout": "1s"}}
 
 
 def render_chart(
@@ -51,7 +48,7 @@ def kubectl(kubeconfig: Path, *arguments: str, manifests: str = "") -> None:
 
 
 @contextmanager
-def serve_gateway(server: ApiServer, kubeconfig: Path, folder: Path) -> Iterator[int]:
+def serve_gateway(server: ApiServer, kubeconfig: Path, folder: Path, **config: Any) -> Iterator[int]:
     """Install agentgateway from its charts, create the Gateway default/edge, and yield its port."""
     charts = path_from("AGENTGATEWAY_CHARTS")
     with ExitStack() as stack:
@@ -74,7 +71,7 @@ def serve_gateway(server: ApiServer, kubeconfig: Path, folder: Path) -> Iterator
         proxy = {"XDS_ADDRESS": f"http://127.0.0.1:{xds_port}", "NAMESPACE": "default", "GATEWAY": "edge"}
         for command, env, listens_on in (
             ([path_from("AGENTGATEWAY_CONTROLLER")], controller, xds_port),
-            ([path_from("AGENTGATEWAY_PROXY"), "-c", json.dumps({"config": PROXY_CONFIG})], proxy, port),
+            ([path_from("AGENTGATEWAY_PROXY"), "-c", json.dumps({"config": config})], proxy, port),
         ):
             files = {
                 "/etc/resolv.conf": b"nameserver 127.0.0.1\n",

@@ -52,6 +52,9 @@ STEPS = [
 ]
 PROMPT = {"model": "chat", "prompt": "Hello"}
 FIRST, SECOND, THIRD = (f"vllm:1.0.{patch}" for patch in range(3))
+# agentgateway 1.1 opens a connection to the picker for each request. By default it keeps them for 90 seconds,
+# which uses up the open files of the process that forwards them.
+PROXY_CONFIG = {"backend": {"poolIdleTimeout": "1s"}}
 UNKNOWN_POD = "no healthy backends"
 LOGGED_REQUEST = re.compile(r'status=(\d+) .*selected_endpoint=([\d.]+):\d+(?: error="(.*?)")?')
 
@@ -123,7 +126,7 @@ def serving(tmp_path, monkeypatch):
         crds.install_crds(server, crds.KTHENA, crds.ROUTES[-1])
         server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
         server.ask("POST", "/api/v1/nodes", {"metadata": {"name": "node"}})
-        port = stack.enter_context(serve_gateway(server, kubeconfig, tmp_path))
+        port = stack.enter_context(serve_gateway(server, kubeconfig, tmp_path, **PROXY_CONFIG))
         stack.enter_context(server.collecting(tmp_path, "deployment", "replicaset", "endpointslice"))
         kubectl(kubeconfig, "apply", "--server-side", "-f", "-", manifests="\n---\n".join(files.values()))
         runtime = PickersAndEngines(server, tmp_path, Engines(loop))
