@@ -1,4 +1,4 @@
-# docker build -t gitops-rollout:0.6.0 .
+# docker build -t gitops-rollout:0.7.0 .
 #
 # The base image is pinned by digest. To update it, use the digest that this command prints:
 #   docker buildx imagetools inspect python:3.14-slim-bookworm --format '{{.Manifest.Digest}}'

@@ -19,6 +19,6 @@ The supported Python API is `gitops_rollout.sdk`. To read the code, start with `
 
 from gitops_rollout.compat.importer import install
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 install()

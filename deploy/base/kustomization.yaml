@@ -18,4 +18,4 @@ configMapGenerator:
 images:
 - name: gitops-rollout
   newName: registry.example.com/gitops-rollout
-  newTag: 0.6.0
+  newTag: 0.7.0

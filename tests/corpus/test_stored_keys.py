@@ -4,11 +4,17 @@ from hashlib import sha256
 
 import pytest
 
-from gitops_rollout.rollout.state.model import FORMAT
+from gitops_rollout.rollout.state.format_version import FORMAT
 from tests.corpus.bundles import FOLDER
 from tests.corpus.stored_keys import list_keys
 
-RELEASED = {3: "c88c77a08eff10a4", 4: "1132bcf1ab5180ba", 5: "6a2399e8f22ea3fb", 6: "e73042df28835571"}
+RELEASED = {
+    3: "c88c77a08eff10a4",
+    4: "1132bcf1ab5180ba",
+    5: "6a2399e8f22ea3fb",
+    6: "e73042df28835571",
+    7: "d00f789309c36721",
+}
 """The start of the SHA-256 of each released format's `keys.txt`."""
 
 

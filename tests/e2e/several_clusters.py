@@ -33,7 +33,7 @@ from tests.servers.sync_tools.objects import Objects
 from tests.upgrade.unpacking import unpack_release
 
 STAGING, FIRST, SECOND = NAMES = "staging", "prod-eu", "prod-us"
-LAST_RELEASE = "b703a9ee"
+LAST_RELEASE = "ac81f745"
 REQUESTS_PER_SECOND = 60
 """For each pod that the Service selects."""
 SPEC = """\

@@ -23,7 +23,7 @@ from tests.servers.sync_tools import argocd, real_controllers
 from tests.upgrade.unpacking import start_passes, unpack_release
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
-RELEASES = {"0.3.0": "f2e99fd0", "0.5.0": "b703a9ee"}
+RELEASES = {"0.3.0": "f2e99fd0", "0.6.0": "ac81f745"}
 FIRST = Application()
 SECOND = Application(tag=2, port=8080)
 THIRD = Application(tag=3, port=8080)
@@ -101,7 +101,7 @@ def run_old_pass(old, team, settings):
 
 @follows("start/production.md", *SET_UP)
 def test_a_rollout_of_the_last_release_finishes_after_the_upgrade(guide, team, tmp_path):
-    upgrade_during_rollout("0.5.0", guide, team, tmp_path)
+    upgrade_during_rollout("0.6.0", guide, team, tmp_path)
 
 
 @follows("start/production.md", *SET_UP)

@@ -173,6 +173,9 @@ class Recorder:
             self.run_pass(abort=True)
             self.save("abort-ordered")
             self.advance("abort")
+        if scenario.edited_after_abort:
+            self.commit(replace_text(files, scenario.edited_after_abort), 99)
+            self.advance("vetoed")
 
     def write(self, path):
         """Write the commits of both repositories as one bundle, and the snapshots beside it."""

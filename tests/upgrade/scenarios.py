@@ -100,6 +100,8 @@ class Scenario:
     overridden_step: str = ""
     """The step with which `promote --override` starts each rollout, while that other pipeline idles."""
     has_crashing_stable: bool = False
+    edited_after_abort: dict[str, str] = field(default_factory=dict)
+    """Text that a last commit replaces, while it keeps the aborted image."""
 
 
 def deployment_files(replicas, steps, policy, **container):
@@ -185,6 +187,7 @@ SCENARIOS = {
     "pool-roles": Scenario(appended=pool_files(), replaced={":v0.10": ":0.10"}),
     "queued": Scenario("07-parallel", {"policy.yaml": PRESETS}, follows_staging=True),
     "overridden": Scenario("07-parallel", follows_staging=True, overridden_step="1"),
+    "vetoed": Scenario("07-parallel", edited_after_abort=TWO_GPUS),
     "fewer-groups": Scenario("14-in-place", settings=MAIN, edited={"replicas: 4": "replicas: 3"}),
     "fewer-parallel": Scenario("07-parallel", edited={"replicas: 4": "replicas: 3"}),
     "resized": Scenario("07-parallel", edited={**TWO_GPUS, "replicas: 4": "replicas: 2"}),

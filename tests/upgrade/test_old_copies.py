@@ -25,6 +25,7 @@ FORMATS = {
     "f2e99fd0": 4,
     "813d08dd": 5,
     "b703a9ee": 6,
+    "ac81f745": 7,
 }
 POLICY = """
 apiVersion: gitops-rollout.io/v1alpha1

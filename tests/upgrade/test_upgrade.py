@@ -127,6 +127,7 @@ def test_the_upgrade_alone_changes_no_published_spec(snapshot, stage):
     "update-gate-100pct",
     "no-surge/update-gate-drained",
     "abort-gate-drained",
+    "vetoed-gate-1",
 )
 def test_a_gate_of_the_old_release_has_the_approved_effect(snapshot, stage, merged_before_upgrade):
     (gate,) = stage.gates()

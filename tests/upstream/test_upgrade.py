@@ -23,7 +23,7 @@ from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.service_clients import calling, only
 
-RELEASE = "b703a9ee"
+RELEASE = "ac81f745"
 POLICY = """\
 apiVersion: gitops-rollout.io/v1alpha1
 kind: RevisionRollout
