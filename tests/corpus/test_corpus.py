@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.rollout.state.model import FORMAT
+from gitops_rollout.rollout.state.format_version import FORMAT
 from tests import gitrepo
 from tests.corpus.bundles import SIDES, corpus, pack, unpack
 from tests.corpus.scenarios import SCENARIOS
@@ -121,8 +121,8 @@ def test_old_rollout_runs_to_completion(tmp_path: Path) -> None:
 
 def test_current_format_has_a_small_bundle_for_every_scenario() -> None:
     assert {folder.name for folder in CURRENT} == set(SCENARIOS)
-    sizes = {folder.name: (folder / f"{side}.bundle").stat().st_size for folder in CURRENT for side in SIDES}
-    assert {name for name, size in sizes.items() if size > 20_000} == set()
+    bundles = [folder / f"{side}.bundle" for folder in CURRENT for side in SIDES]
+    assert [bundle for bundle in bundles if bundle.stat().st_size > 20_000] == []
 
 
 def test_a_bundle_holds_every_ref(tmp_path: Path) -> None:
