@@ -14,11 +14,6 @@ The supported Python API is `gitops_rollout.sdk`. To read the code, start with `
 - Views: `report`, `diff`, `history`, `timeline` and `simulate`.
 - Shared values: `api` (policies and settings), `documents` (YAML), `semantics` (equality) and `errors`.
 - I/O: `git`, `net`, `cache`, and the protocols in `ports`.
-- Earlier releases: `compat` keeps their Python names working.
 """
 
-from gitops_rollout.compat.importer import install
-
 __version__ = "0.7.0"
-
-install()

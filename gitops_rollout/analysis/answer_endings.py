@@ -9,7 +9,7 @@ from math import sqrt
 from typing import NamedTuple
 
 from gitops_rollout.analysis.comparisons import Comparison, compare_shares
-from gitops_rollout.analysis.preset_queries import Counts
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.significance import MIN_REQUESTS, Limit, Tally
 from gitops_rollout.analysis.work import divide
 from gitops_rollout.api.metrics.presets import MEASURES, CounterRole, Preset

@@ -12,10 +12,11 @@ from functools import partial
 from math import inf, isfinite
 
 from gitops_rollout.analysis.comparisons import allowed_means, find_tails
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.custom_check import excess_over_limits
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.preset_check import QUANTILE, SHORT_WINDOW, tolerated_share
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts, slice_ends
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts, slice_ends
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.stored_labels import prefer_labels
 from gitops_rollout.analysis.work import WorkLog, read_work

@@ -15,8 +15,8 @@ from math import inf
 from statistics import median_low
 from typing import NamedTuple
 
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.equal_work import EqualWork
-from gitops_rollout.analysis.preset_queries import Counts
 from gitops_rollout.analysis.significance import Limit, Tally
 from gitops_rollout.analysis.wording import format_fraction
 from gitops_rollout.analysis.work import WorkLog, divide

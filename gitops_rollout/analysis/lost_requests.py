@@ -25,7 +25,8 @@ from operator import add
 from statistics import fmean
 
 from gitops_rollout.analysis.client_mistakes import USUAL_MISTAKES
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.counts import Counts
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import (
     FEW_REQUESTS_REMARK,
     MIN_REQUESTS,

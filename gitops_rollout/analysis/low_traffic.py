@@ -20,9 +20,10 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import compress
 
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.lost_requests import read_requests
 from gitops_rollout.analysis.preset_check import SLICE_SECONDS, grid_before, grid_since_warmup
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import MIN_REQUESTS
 from gitops_rollout.analysis.silence import expected_requests, is_scraped, slice_after_last
 from gitops_rollout.analysis.sizing_load import evaluate_under_load

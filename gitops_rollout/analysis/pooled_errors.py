@@ -7,9 +7,10 @@ counts little more than one failure. With a written `warmup`, steps are not adde
 no such test.
 """
 
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.lost_requests import read_requests
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW, SLICE_SECONDS, grid_since_warmup
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid
 from gitops_rollout.analysis.significance import MAX_INCONCLUSIVE_SOAKS, MOST
 from gitops_rollout.analysis.wording import describe_bounds, format_value
 from gitops_rollout.api.duration import format_duration

@@ -37,9 +37,10 @@ from gitops_rollout.analysis.comparisons import (
     has_lost_cache,
     lacks_cache_hits,
 )
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.equal_work import EqualWork
 from gitops_rollout.analysis.lost_requests import Sides, judge_lost_requests
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.analysis.significance import (
     MAX_INCONCLUSIVE_SOAKS,
     MIN_REQUESTS,

@@ -15,7 +15,7 @@ from functools import lru_cache
 from math import isfinite
 from operator import add
 
-from gitops_rollout.analysis.counts import Counts as Counts  # noqa: PLC0414
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.units import convert_units
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource

@@ -9,7 +9,8 @@ Counters are read in slices of time (`TimeGrid`). `start` and `end` are indexes 
 from collections.abc import Iterator, Sequence
 from math import ceil
 
-from gitops_rollout.analysis.preset_queries import FRESH_SECONDS, Counts, TimeGrid
+from gitops_rollout.analysis.counts import Counts
+from gitops_rollout.analysis.preset_queries import FRESH_SECONDS, TimeGrid
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.presets import CounterRole
 from gitops_rollout.api.policy.checks import Check

@@ -7,10 +7,11 @@ of time in which an answer ended.
 from dataclasses import dataclass, replace
 from math import inf
 
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.analysis.early_pass import may_rely_on_load_test
 from gitops_rollout.analysis.low_traffic import describe_wait
 from gitops_rollout.analysis.preset_check import grid_before, grid_since_warmup
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.analysis.wording import describe_bounds, format_value, report_no_baseline, report_no_data
 from gitops_rollout.api.metrics.pod_selectors import MetricSource, find_mean_source
 from gitops_rollout.api.metrics.presets import TOKEN_TIME, CounterRole

@@ -6,7 +6,8 @@ from functools import cached_property
 from math import inf
 from typing import NamedTuple
 
-from gitops_rollout.analysis.preset_queries import Counts, Query, TimeGrid, read_counts
+from gitops_rollout.analysis.counts import Counts
+from gitops_rollout.analysis.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import MetricSource, QuerySubject, pod_matchers
 from gitops_rollout.api.metrics.presets import COUNTERS, PREFIX_CACHE, REQUESTS, CounterRole, Preset

@@ -32,7 +32,6 @@ class HoldKind(StrEnum):
     SYNC = "Sync"
     """Under Manual proof, the route that takes a revision's last traffic may not be in effect yet."""
     OTHER = "Other"
-    """A caller of the Python API gave only a text."""
     CLUSTER_UNREACHABLE = "ClusterUnreachable"
     SOURCE_UNREADABLE = "SourceUnreadable"
     OUTPUT_UNAVAILABLE = "OutputUnavailable"

@@ -27,7 +27,8 @@ from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, check_
 from gitops_rollout.report.command_result import CommandResult
 from gitops_rollout.report.status_formatter import StatusFormatter
 from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.gate import DRAINED, TRAFFIC_SUFFIX
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
+from gitops_rollout.rollout.state.gate import DRAINED
 from gitops_rollout.rollout.state.inputs import Command
 
 

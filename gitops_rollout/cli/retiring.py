@@ -133,12 +133,6 @@ class Retiring:
         )
 
 
-def retire_owners(
-    runner: PipelineRunner, commit: str, survey: Survey, *, commits: bool, pushes: bool
-) -> RetirementResult:
-    return Retiring(runner, commit, commits=commits, pushes=pushes).run(survey)
-
-
 def with_retirement(survey: Survey, preview: RetirementResult, *, may_push: bool) -> Survey:
     """Hold the active owners that Git would start again, and clear the way for those that it can stop."""
     stoppable = {*preview.plan.retired, *preview.retired} if may_push and preview.has_checkout else set()

@@ -22,7 +22,6 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Pipeline, Settings, check_field_path
-from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import (
     Cache,
@@ -47,7 +46,6 @@ from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
 from gitops_rollout.errors import BadSettings, RolloutError
-from gitops_rollout.kinds.registry import parse_workload_reference
 from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
 
 
@@ -303,11 +301,3 @@ def absolute_repository_url(url: str) -> str:
     # As in Git, a colon before the first slash means SSH: `git@host:team/repo`.
     local = "://" not in url and ":" not in url.partition("/")[0] and not url.startswith("-")
     return str(Path(expanduser(url)).absolute()) if local else url
-
-
-def workload_key(reference: str, namespace: str | None, pipeline: Pipeline) -> WorkloadKey:
-    """Parse a workload argument such as `ms/chat`. Raises BadSettings if it is malformed."""
-    key = parse_workload_reference(reference, namespace or pipeline.default_namespace)
-    if key is None:
-        raise BadSettings(f"{reference!r} names no workload; write it as ms/chat -n serving")
-    return key

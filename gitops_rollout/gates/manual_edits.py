@@ -18,7 +18,7 @@ from gitops_rollout.gates.text.message_layout import base_of
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.workload_folder import FolderAtCommit, WorkloadLocation
 from gitops_rollout.ports import CommitInfo, Entry, Repository
-from gitops_rollout.rollout.state.model import Approval
+from gitops_rollout.rollout.state.approvals import Approval
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 
 

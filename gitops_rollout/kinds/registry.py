@@ -18,7 +18,6 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.deployment.kind import DEPLOYMENT, DeploymentKind
 from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH, DynamoGraphKind
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
@@ -44,7 +43,6 @@ KINDS_BY_ALIAS: dict[str, Kind] = {}
 
 def register_kind(kind: Kind) -> None:
     """Make every command support a kind. Call it before the first pipeline is opened."""
-    adapt_kinds([kind])
     table = _OPT_IN_KINDS if kind.needs_opt_in else KINDS
     table[kind.api_versions[0].partition("/")[0], kind.kind] = kind
     KINDS_BY_ALIAS.update(index_kinds_by_alias([kind]))
@@ -98,7 +96,6 @@ def known_kinds(
     decide. `known_fields` lists extra field paths that the cluster's CRDs have. Any other registered kind is
     returned unchanged.
     """
-    adapt_kinds(KINDS.values())
     extra_fields = tuple(sorted({strip_indices(path) for path in known_fields}))
     relaxed, installed = upstream.relaxed_rules, upstream.schemas
     serving_rules = UpstreamRules(relaxed, installed.get(MODEL_SERVING.kind, {}))

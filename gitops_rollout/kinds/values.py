@@ -7,7 +7,7 @@ errors are reported separately. No function mutates its argument.
 import re
 import unicodedata
 
-from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import DeviceClaims
 from gitops_rollout.kinds.accelerators import count_accelerators
@@ -66,12 +66,6 @@ def describe_bad_character(string: str) -> str:
         name = unicodedata.name(match[0], "a control character")
         return f"character {match.end()} is U+{ord(match[0]):04X} ({name})"
     return ""
-
-
-def pod_spec_list(template: Json, field: str) -> list[Json]:
-    """Return the list `spec.<field>` of a pod template, or an empty list."""
-    entries = mapping(mapping(template).get("spec")).get(field)
-    return entries if isinstance(entries, list) else []
 
 
 def count_pod_gpus(template: Json, claims: DeviceClaims | None = None) -> int:

@@ -29,13 +29,14 @@ from gitops_rollout.onboarding.proposal.layout import contains, sample_rank
 from gitops_rollout.onboarding.repository import locate_checkout
 from gitops_rollout.onboarding.synced.builds import Built
 from gitops_rollout.onboarding.synced.changed_releases import ChangedReleases
+from gitops_rollout.onboarding.synced.chart_renderer import title_site
 from gitops_rollout.onboarding.synced.findings import Findings
 from gitops_rollout.onboarding.synced.server_signs import (
     reader_may_serve,
     remote_parts_may_serve,
     target_may_serve,
 )
-from gitops_rollout.onboarding.synced.sites import Inventory, name_targets, title_site
+from gitops_rollout.onboarding.synced.sites import Inventory, name_targets
 from gitops_rollout.onboarding.synced.targets import Target, assume_target
 from gitops_rollout.onboarding.synced.unread_files import is_optional_values, report_unread_file
 from gitops_rollout.passthrough.reference_index import key_of

@@ -40,11 +40,6 @@ from gitops_rollout.rollout.traffic.route_kinds import published_share
 _Summary = ChangeSummary | Wording | str
 
 
-def describe_transition(published: PublishedState | None, after: State, *, all_at_once: bool = False) -> str:
-    """Return the stored wording of `summarize_transition`."""
-    return summarize_transition(published, after, all_at_once=all_at_once).stored
-
-
 def summarize_transition(
     published: PublishedState | None, after: State, *, all_at_once: bool = False
 ) -> ChangeSummary:

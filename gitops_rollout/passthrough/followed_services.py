@@ -16,7 +16,7 @@ from gitops_rollout.passthrough.ways_in import selects
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.traffic.gateway_api.serving_part import find_serving
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
+from gitops_rollout.traffic.neighbours import backend_selector
 
 
 def list_addresses(kind: Kind, key: WorkloadKey, spec: Object) -> dict[str, str]:

@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Reference, host_ref
 from gitops_rollout.source.parsed_source import ObjectKey
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
+from gitops_rollout.traffic.neighbours import backend_selector
 
 DESTINATION_RULE = "DestinationRule"
 

@@ -157,12 +157,6 @@ def sender_keys_by_namespace(source: Source) -> dict[str, list[ObjectKey]]:
     return keys
 
 
-def read_source_senders(source: Source, keys: Iterable[ObjectKey]) -> Iterator[Sender]:
-    for key in keys:
-        source_object = source.passthrough[key]
-        yield read_sender(key, source_object.value, source_object.file, source_object.document)
-
-
 def index_source(source: Source) -> SenderIndex:
     objects = source.passthrough
     senders = {key: parse_object(objects[key].raw) for key in objects if key.kind in SENDING_KINDS}

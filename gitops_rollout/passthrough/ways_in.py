@@ -19,11 +19,11 @@ from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.addresses import WordIndex, find_mention, searched_text
 from gitops_rollout.passthrough.reference_index import ReferenceIndex, parse_object
-from gitops_rollout.passthrough.references import Ref, Reference, Relation, called_services
+from gitops_rollout.passthrough.references import Ref, Reference, Relation
 from gitops_rollout.revision.record import LABEL_DOMAIN
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.traffic.gateway_api.ownership import BackendName, list_rules, select_rules
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
+from gitops_rollout.traffic.neighbours import backend_selector
 
 ROUTING_KINDS = (
     *("HTTPRoute", "GRPCRoute", "TCPRoute", "TLSRoute"),
@@ -100,13 +100,6 @@ class SenderIndex:
             labels = [(name, value) for name, value in written if isinstance(value, str)]
             selectors.setdefault(key.namespace, []).append((key, labels))
         return selectors
-
-    @cached_property
-    def callers(self) -> Mapping[Ref, Sequence[ObjectKey]]:
-        """The objects that call each Service by a URL or a host. `find_callers` is cheaper for a few."""
-        objects = self.references.objects
-        services = {ref for key in objects for ref in called_services(objects[key], key.namespace)}
-        return {service: [way.origin for way in self.find_callers(service)] for service in services}
 
     def find_callers(self, service: Ref, *, is_removed: bool = False) -> Iterator[InboundPath]:
         """Yield the objects that mention a Service's address.

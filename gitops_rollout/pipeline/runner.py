@@ -125,9 +125,9 @@ class PipelineRunner(OutageWatcher):
             report = self._sync_gate_groups(report)
         return report and self._with_cluster_failures(report)
 
-    def check_output(self, seconds: float = 10) -> None:
-        """Raise the error of the output's server, unless it answers within this time."""
-        with limit_timeouts(seconds):
+    def check_output(self) -> None:
+        """Raise the error of the output's server, unless it answers within ten seconds."""
+        with limit_timeouts(10):
             self.output.refs(self._output_ref)
 
     def update_pull_requests_of(self, report: Report, now: datetime) -> Report:

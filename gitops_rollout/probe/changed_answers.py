@@ -13,7 +13,6 @@ from gitops_rollout.probe.distance import Comparison, Group, compare, find_worst
 from gitops_rollout.probe.ignored_input import DECLARATIONS, IgnoredInput, list_ignored_input, list_suspicions
 from gitops_rollout.probe.remedies import advise_declaration, advise_setting
 from gitops_rollout.probe.replies import excerpt, quote
-from gitops_rollout.probe.scored_answers import SCORED_REQUESTS as SCORED_REQUESTS  # noqa: PLC0414
 from gitops_rollout.probe.scored_answers import AnswerCollector
 from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt, Shape
 from gitops_rollout.rollout.state.facts import Answer, Distance, Finding, Sample

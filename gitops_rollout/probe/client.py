@@ -36,8 +36,9 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.net.connector import OneShotConnector
 from gitops_rollout.net.pod_proxy import PodProxy
+from gitops_rollout.probe.conversation import Call, Stopped
 from gitops_rollout.probe.engines import Guard
-from gitops_rollout.probe.judge import MIN_KEY_LENGTH, Call, Stopped
+from gitops_rollout.probe.judge import MIN_KEY_LENGTH
 from gitops_rollout.probe.rate_limit import RateLimited, choose_pause, parse_retry_after
 from gitops_rollout.probe.replies import Ending, Pair, Reply, excerpt, parse_json, parse_reply
 from gitops_rollout.probe.targets import Target

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.probe.judge import Call
+from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.replies import Ending, Reply, Withheld, parse_json
 from gitops_rollout.rollout.state.stable_answers import ModelReport, fingerprint
 

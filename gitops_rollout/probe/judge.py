@@ -7,44 +7,21 @@ from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.conversation import (
-    MAX_MODELS,
-    Call,
     Conversation,
     Judgement,
     Outcome,
     Send,
-    Stopped,
     conclude_probe,
     describe_loss,
-    describe_problem,
-    is_ignored,
-    is_sound,
-    judge_request,
     lost_models,
 )
 from gitops_rollout.probe.examination import Examination, summarize_models
 from gitops_rollout.probe.load_requests import SendBatch, add_load_test
 from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.remedies import choose_remedies
-from gitops_rollout.probe.replies import Pair, Reply, excerpt
+from gitops_rollout.probe.replies import Reply, excerpt
 from gitops_rollout.probe.stages import OnStage, Stage
 from gitops_rollout.rollout.state.facts import Answer, Finding
-
-__all__ = [
-    "MAX_MODELS",
-    "MIN_KEY_LENGTH",
-    "Call",
-    "Judgement",
-    "Outcome",
-    "Pair",
-    "Send",
-    "Stopped",
-    "describe_problem",
-    "is_ignored",
-    "is_sound",
-    "judge_request",
-    "run_probe",
-]
 
 MIN_KEY_LENGTH = 8
 """A shorter API key may be part of a model's name or of an answer by chance."""

@@ -9,7 +9,8 @@ from gitops_rollout.api.policy.probe import Api, Probe
 from gitops_rollout.probe.circumstances import Circumstances
 from gitops_rollout.probe.client import MAX_SECONDS, PodClient
 from gitops_rollout.probe.client_ports import asks_for_login, check_port, is_answer
-from gitops_rollout.probe.judge import Call, Stopped, run_probe
+from gitops_rollout.probe.conversation import Call, Stopped
+from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.rate_limit import RateLimited
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Ending, Reply

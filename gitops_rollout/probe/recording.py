@@ -14,20 +14,20 @@ from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.probe.client_defaults import DEFAULTS_REQUEST, describe_defaults
-from gitops_rollout.probe.conversation import built_in_requests
-from gitops_rollout.probe.dialect import read_token_limit
-from gitops_rollout.probe.distance import REFUSED, ScoredAnswer, decode_answers, encode_answers, encode_texts
-from gitops_rollout.probe.form import Mark, describe_form, find_case
-from gitops_rollout.probe.grading import Grade, grade_answer
-from gitops_rollout.probe.judge import (
+from gitops_rollout.probe.conversation import (
     MAX_MODELS,
-    MIN_KEY_LENGTH,
     Call,
     Send,
+    built_in_requests,
     describe_problem,
     is_ignored,
     is_sound,
 )
+from gitops_rollout.probe.dialect import read_token_limit
+from gitops_rollout.probe.distance import REFUSED, ScoredAnswer, decode_answers, encode_answers, encode_texts
+from gitops_rollout.probe.form import Mark, describe_form, find_case
+from gitops_rollout.probe.grading import Grade, grade_answer
+from gitops_rollout.probe.judge import MIN_KEY_LENGTH
 from gitops_rollout.probe.questions import QUESTIONS, RECALL_QUESTIONS, RECALL_TOPIC
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault
 from gitops_rollout.probe.sampling import SAMPLING_REQUEST, identify_text

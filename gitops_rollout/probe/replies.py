@@ -115,11 +115,6 @@ class Reply:
         positions = self.logprobs.positions if self.logprobs else ()
         return ScoredAnswer(quote(self.content or self.reasoning), positions, self.usage[0])
 
-    @property
-    def scored(self) -> ScoredAnswer | None:
-        """Return `answer` if it has log-probabilities."""
-        return self.answer if self.logprobs else None
-
     def report_on(self, model: str) -> ModelReport:
         name = fingerprint(model)
         return next((report for report in self.reports if report.model == name), ModelReport(name))

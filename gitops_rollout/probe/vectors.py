@@ -64,12 +64,6 @@ def read_scores(entries: Sequence[Json]) -> Vectors:
     return Vectors(len(entries), 1, flaw, _format(scores))
 
 
-def describe_drift(stable: Vectors, candidate: Vectors) -> str:
-    """Describe how the candidate's vectors differ from stable's; empty if one index can hold both."""
-    drift = find_drift(stable, candidate)
-    return drift.description if drift else ""
-
-
 def find_drift(stable: Vectors, candidate: Vectors) -> Drift | None:
     if stable.length != candidate.length:
         return Drift(f"length {candidate.length} instead of {stable.length}")

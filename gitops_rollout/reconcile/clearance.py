@@ -14,7 +14,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord
-from gitops_rollout.reconcile.trials import FAILURES, Change, Outcome, Result, Trial, judge_veto
+from gitops_rollout.reconcile.shared_values import Change
+from gitops_rollout.reconcile.trials import FAILURES, Outcome, Result, Trial, judge_veto
 from gitops_rollout.revision.changed_fields import Field, FieldValues, describe_fields, pair_fields
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision

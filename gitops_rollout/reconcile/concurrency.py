@@ -31,7 +31,7 @@ from gitops_rollout.rollout.state.gate import targets_former_stable
 
 WorkloadDecision = tuple[WorkloadLocation, WorkloadReport | RenderedPlan | WaitingRollout]
 """A workload's location with its rendered plan, its reused report, or a report of why it has no plan."""
-PlanWorkload = Callable[[WorkloadKey, Hold | str], WorkloadDecision]
+PlanWorkload = Callable[[WorkloadKey, Hold | None], WorkloadDecision]
 """Plans one workload. The hold is the reason why its rollout must wait; "" if it may start."""
 MAX_NAMED_ROLLOUTS = 10
 """A hold names at most this many rollouts, because every queued workload has a copy of the list."""
@@ -85,7 +85,7 @@ def decide_within_limit(  # noqa: PLR0913
             yield decide(key, _queue_hold(in_progress, limit))
         else:
             in_progress.append(key)
-            yield decide(key, "")
+            yield decide(key, None)
 
 
 def _take_turns(  # noqa: PLR0913
@@ -102,7 +102,7 @@ def _take_turns(  # noqa: PLR0913
     deferred = []
     slots_wanted = 0
     for key in keys:
-        location, decision = decide(key, "")
+        location, decision = decide(key, None)
         slots_wanted += _is_in_progress(decision) or (
             isinstance(decision, RenderedPlan) and _starts_rollout(decision)
         )

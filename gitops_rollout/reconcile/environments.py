@@ -177,10 +177,6 @@ class EarlierEnvironments:
     def _graph(self) -> Mapping[str, Sequence[str]]:
         return {**self.after, self.pipeline: self.names}
 
-    def hold_reasons(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None = None) -> str:
-        """Describe the earlier pipelines that a workload is waiting for; empty if there are none."""
-        return str(self.find_hold(key, commit, now, source) or "")
-
     def find_hold(self, key: WorkloadKey, commit: str, now: datetime, source: Source | None) -> Hold | None:
         """Return a hold unless the earlier pipelines are stable at a commit. A pass asks by revision."""
         reasons = {

@@ -10,6 +10,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
@@ -17,13 +18,13 @@ from gitops_rollout.passthrough.ways_in import selects
 from gitops_rollout.ports import Trees
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.lost_branch import find_earlier_outputs
-from gitops_rollout.reconcile.objects.passthrough import object_path, read_object
+from gitops_rollout.reconcile.objects.passthrough import object_path
 from gitops_rollout.reconcile.rules.recovery.plan import Unrecovered
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.source.config_maps import config_map_key
 from gitops_rollout.source.parsed_source import ObjectKey, Source
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
+from gitops_rollout.traffic.neighbours import backend_selector
 
 OUTPUT_HELD = Problem(
     code="ADOPT_BLOCKED",

@@ -483,13 +483,13 @@ class Reconciler:
         return orphans
 
     def plan_workload(
-        self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_reason: Hold | str = ""
+        self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_hold: Hold | None = None
     ) -> WorkloadReport | RenderedPlan:
         """Plan one workload and return its files, or a report that explains why it cannot be planned.
 
-        `queue_reason` names the workloads that it must wait for under `maxConcurrent`.
+        `queue_hold` names the workloads that it must wait for under `maxConcurrent`.
         """
-        return self.planner.plan(snapshot, location, now, queue_reason)
+        return self.planner.plan(snapshot, location, now, queue_hold)
 
     @property
     def planner(self) -> WorkloadPlanner:
@@ -511,14 +511,14 @@ class Reconciler:
         reusable: Mapping[WorkloadKey, AtRest | WaitingRollout],
         waiting: WaitingRollouts,
         key: WorkloadKey,
-        queue_reason: Hold | str,
+        queue_hold: Hold | None,
     ) -> WorkloadDecision:
         """Return the reusable decision of a workload that is not at rest, or else plan it."""
         location = WorkloadLocation(self.output, self.pipeline.output.root, key, snapshot.workload_kinds[key])
-        if isinstance(reused := reusable.get(key), WaitingRollout) and not queue_reason:
+        if isinstance(reused := reusable.get(key), WaitingRollout) and not queue_hold:
             return location, reused
         with waiting.recording(key):
-            decision = self.plan_workload(snapshot, location, waiting.now, queue_reason)
+            decision = self.plan_workload(snapshot, location, waiting.now, queue_hold)
         kind = decision.render_context.kind if isinstance(decision, RenderedPlan) else location.kind
         return replace(location, kind=kind), decision
 

@@ -48,9 +48,9 @@ from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.rollout.phases.waking import has_fixed_workers
+from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.gate import gate_ref_prefix
 from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import FORMAT
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.ineffective import lint_source

@@ -16,8 +16,7 @@ from gitops_rollout.gates.text.rollback_notice import describe_failure
 from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.output.attempts import AttemptRecord
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
-from gitops_rollout.reconcile.shared_values import Change as Change  # noqa: PLC0414  # a released name
-from gitops_rollout.reconcile.shared_values import SharedValues, Value
+from gitops_rollout.reconcile.shared_values import Change, SharedValues, Value
 from gitops_rollout.revision.changed_fields import Field, FieldValues, compare_fields, describe_fields
 from gitops_rollout.rollout.state.check_verdict import single_line
 from gitops_rollout.rollout.state.model import State

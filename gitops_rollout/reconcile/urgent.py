@@ -17,6 +17,7 @@ from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.errors import RolloutError
 from gitops_rollout.git.transport import limit_timeouts
 from gitops_rollout.kinds.protocol import Kind
@@ -28,7 +29,7 @@ from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
-from gitops_rollout.reconcile.objects.passthrough import object_path, read_object, unchanged_passthrough
+from gitops_rollout.reconcile.objects.passthrough import object_path, unchanged_passthrough
 from gitops_rollout.reconcile.objects.service_move import refresh_copies
 from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload

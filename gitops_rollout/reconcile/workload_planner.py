@@ -6,7 +6,7 @@ from datetime import datetime
 from functools import partial
 
 from gitops_rollout.analysis.observer import MetricsObserver
-from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
@@ -60,7 +60,7 @@ class WorkloadPlanner:
     outage: Outage | None = None
 
     def plan(
-        self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_reason: Hold | str = ""
+        self, snapshot: Snapshot, location: WorkloadLocation, now: datetime, queue_hold: Hold | None = None
     ) -> WorkloadReport | RenderedPlan:
         """Return the workload's files, or a report that explains why it cannot be planned."""
         key = location.key
@@ -76,9 +76,8 @@ class WorkloadPlanner:
                 compare_commits=search.is_later,
                 search_controls=search.find_unscaled_controls,
             )
-        if queue_reason:
-            hold = queue_reason if isinstance(queue_reason, Hold) else Hold(HoldKind.QUEUE, queue_reason)
-            inputs = inputs.with_holds(hold)
+        if queue_hold:
+            inputs = inputs.with_holds(queue_hold)
         if isinstance(published, PublishedState):
             if desired.spec is not None and desired.spec.claims:
                 published = replace(published, history=replace(published.history, claims=desired.spec.claims))

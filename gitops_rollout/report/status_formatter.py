@@ -5,15 +5,13 @@ same kind of report. The helpers here keep a dry run's unwritten commits and gat
 existed.
 """
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from gitops_rollout.api.failures import Failure
-from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.failures import failures_of
 from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus, status_of
+from gitops_rollout.report.workload_status import Tense, WorkloadStatus, status_of
 from gitops_rollout.report.workload_view import WorkloadView, view_of
 from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
 
@@ -70,13 +68,3 @@ def with_open_gates_only(report: Report, open_branches: frozenset[str]) -> Repor
         for workload in report.workloads
     ]
     return replace(report, workloads=tuple(workloads))
-
-
-def longest_wait(waits: Iterable[tuple[WorkloadKey, Waiting]]) -> tuple[WorkloadKey, Waiting] | None:
-    """Return the workload that has waited longest for a user to act.
-
-    Waits that end by themselves are ignored.
-    """
-    actionable = [(key, waiting) for key, waiting in waits if waiting.how or waiting.command]
-    # Sort by start time, then by workload. "~" sorts after every timestamp, so an unknown start comes last.
-    return min(actionable, key=lambda wait: (wait[1].since or "~", wait[0]), default=None)

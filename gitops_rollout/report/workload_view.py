@@ -27,7 +27,7 @@ from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.revision_rows import RevisionRow, build_revision_rows
 from gitops_rollout.report.room_wait import RoomWait, find_room_wait
 from gitops_rollout.report.workload_status import Tense, WorkloadStatus, describe_candidate_extent, status_of
-from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.timestamps import parse_timestamp

@@ -57,10 +57,12 @@ from gitops_rollout.rollout.phases.source_spec.spec_changes import resume_candid
 from gitops_rollout.rollout.phases.source_spec.sync import sync_with_source
 from gitops_rollout.rollout.phases.waking import update_waking
 from gitops_rollout.rollout.state import clocks
+from gitops_rollout.rollout.state.approvals import Approval
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
 from gitops_rollout.rollout.state.external_checks import due_probes
 from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
+from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import (
     CommandKind,
@@ -69,7 +71,7 @@ from gitops_rollout.rollout.state.inputs import (
     PublishedPlanInput,
     PublishedState,
 )
-from gitops_rollout.rollout.state.model import FORMAT, Accepted, Approval, Identity, Since, State
+from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.retention import prune_history
 from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
@@ -334,7 +336,7 @@ def why_command_refused(inputs: PlanInput, published: PublishedState) -> str:
     builder = replace(builder, previous=None)
     if published.damage:
         aborts = inputs.command is not None and inputs.command.kind is CommandKind.ABORT
-        safe = aborts and dispatch.can_abort(plan_inputs, builder)
+        safe = aborts and dispatch.can_abort(builder)
         return "" if safe else "its history is unknown: only `abort` and scaling down work"
     builder = apply_merges(plan_inputs, builder)
     return dispatch.why_impossible(plan_inputs, builder) or _why_not_now(inputs, published, builder)

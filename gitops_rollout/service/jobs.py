@@ -144,7 +144,7 @@ class ServiceJobs:
             self._count_failure(owned, name, error.reason, time.monotonic() - started_at)
         except Exception:  # a bug must be logged, but must not stop the service
             log.exception("%s: unexpected error; please report it", name)
-            self.board.record_error(name, "unexpected error; see the log")
+            self.board.record_error(name, Problem(code="Unexpected", message="unexpected error; see the log"))
             self._count_failure(owned, name, "Unexpected", time.monotonic() - started_at)
         finally:
             self.replicas.record_pass(shard_key(pipeline), time.monotonic(), failed=not can_work)

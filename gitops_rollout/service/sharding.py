@@ -112,8 +112,7 @@ class ReplicaMembership:
             return
         group, former_keys = _group_name(outputs), set(shard_keys)
         failing = [digest for digest, failures in tuple(self._failures.items()) if failures.has_stepped_back]
-        # Implementations of `Leases` for earlier releases take no third argument.
-        self.leases.renew(group, LEASE_SECONDS, *([failing] if failing else []))
+        self.leases.renew(group, LEASE_SECONDS, failing)
         predecessors = self.leases.listed(_group_name(former_keys)) if former_keys else {}
         leases = {**self.leases.listed(group), **predecessors}
         # After a long gap in polling, the old observations prove nothing: treat every Lease as newly seen.

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TypeVar
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.controllers import Dynamo as DynamoMode
@@ -33,8 +32,6 @@ from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, Simulated
 from gitops_rollout.simulate.timeline import record_timeline
 from gitops_rollout.simulate.world import World
 from gitops_rollout.timeline.rows import Timeline
-
-Version = TypeVar("Version")
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +151,7 @@ def _make_kthena(source: SimulatedSource) -> SimulatedController:
     return PerObjectController(make_controller) if parallel else make_controller()
 
 
-def _parse_controller(parse: Callable[[str], Version], value: str) -> Version:
+def _parse_controller[Version](parse: Callable[[str], Version], value: str) -> Version:
     """Parse the value of `--controller`. Raise BadSettings if it is invalid."""
     try:
         return parse(value)

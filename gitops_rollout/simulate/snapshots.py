@@ -18,8 +18,9 @@ from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import FolderAtCommit
+from gitops_rollout.rollout.state.approvals import RolloutApproval
 from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
-from gitops_rollout.rollout.state.model import RolloutApproval, State
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.rollout_file import folder_digest
 from gitops_rollout.rollout.strategies.graphs import graph_name_of
 from gitops_rollout.rollout.strategies.own_sizes import controls_of

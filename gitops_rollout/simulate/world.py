@@ -22,9 +22,10 @@ from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.own_counts import read_own_counts
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, RolloutApproval
 from gitops_rollout.rollout.state.facts import Observation
-from gitops_rollout.rollout.state.gate import TRAFFIC_SUFFIX, rollout_steps
-from gitops_rollout.rollout.state.model import RolloutApproval, State
+from gitops_rollout.rollout.state.gate import rollout_steps
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.strategies.graphs import pod_injection, published_text
 from gitops_rollout.rollout.strategies.own_sizes import controls_of, counted_revision

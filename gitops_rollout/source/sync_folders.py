@@ -120,10 +120,6 @@ class SyncFolders:
         )
         return [_normalize(posixpath.join(folder, text(entry))) for entry in entries]
 
-    def list_included(self, folder: str) -> list[str]:
-        """Return the kustomizations that a folder's kustomization lists."""
-        return [path for path in self.list_entries(folder) if path in self._kustomizations]
-
     def list_inputs(self, folder: str) -> frozenset[str]:
         """Return a folder, and the files and folders that a sync of it includes."""
         starts = [folder]

@@ -40,7 +40,6 @@ from gitops_rollout.traffic.pickers.identity import picker_digest
 from gitops_rollout.traffic.pickers.lint import lint_pools
 from gitops_rollout.traffic.pickers.template import BadTemplate, read_picker
 from gitops_rollout.traffic.route_input import RouteInput
-from gitops_rollout.traffic.route_input import route_name as route_name  # noqa: PLC0414  # a released name
 from gitops_rollout.traffic.service_route import resolve_service_route
 from gitops_rollout.traffic.step_traffic import with_default_traffic, without_traffic
 from gitops_rollout.traffic.validation import (

@@ -17,7 +17,8 @@ from gitops_rollout.api.text.wording import describe_absence, first_few
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.traffic.gateway_api.serving_part import find_serving
-from gitops_rollout.traffic.gateway_api.target_port import backend_port, backend_selector, ports_named
+from gitops_rollout.traffic.gateway_api.target_port import backend_port, ports_named
+from gitops_rollout.traffic.neighbours import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 from gitops_rollout.traffic.validation import component_problems, invalid_policy
 

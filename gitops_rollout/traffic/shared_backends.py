@@ -7,8 +7,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
-from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
+from gitops_rollout.traffic.neighbours import Neighbours, PodOwners, backend_selector
 from gitops_rollout.traffic.validation import invalid_policy
 
 

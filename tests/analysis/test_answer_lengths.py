@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from gitops_rollout.analysis.answer_endings import judge_lengths
-from gitops_rollout.analysis.preset_queries import Counts
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.api.metrics.presets import CounterRole
 from gitops_rollout.rollout.state.facts import Answer
 

@@ -5,8 +5,9 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
+from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.calendar_schema import read_freeze
-from gitops_rollout.api.policy.checks import QuerySubject, fill_placeholders
+from gitops_rollout.api.policy.checks import fill_placeholders
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.steps import Share, normalize_step_name
 from gitops_rollout.api.settings.schema import read_settings

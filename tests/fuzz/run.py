@@ -16,10 +16,6 @@ from typing import Any
 import atheris
 import yaml
 
-from gitops_rollout.compat import importer
-
-# The hook for old names would load most modules itself, and atheris would see none of their branches.
-sys.meta_path[:] = [finder for finder in sys.meta_path if finder.__module__ != importer.__name__]
 with atheris.instrument_imports(include=["gitops_rollout"]):
     from tests.fuzz.seeds import seeds
     from tests.fuzz.targets import TARGETS

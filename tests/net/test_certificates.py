@@ -36,7 +36,7 @@ from gitops_rollout.errors import RolloutError
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.net.tracing import span, start_tracing
 from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.judge import Call
+from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.router.client.http_client import HttpRouters
 from gitops_rollout.router.reference.listeners import Certificates

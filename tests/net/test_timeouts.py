@@ -39,7 +39,7 @@ from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.git.remote import Remote, SshCredentials
 from gitops_rollout.git.repository import open_repository
 from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.judge import Call
+from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.replies import Ending
 from gitops_rollout.probe.targets import Target
 from gitops_rollout.router.client.http_client import HttpRouters

@@ -13,7 +13,7 @@ from tests import gitrepo
 from tests.cli.shell import run
 from tests.cli.support.additional_kind import CHAT, leader_worker_set
 from tests.kinds import leader_worker_set as example
-from tests.kinds.registration import load_released_kind, registered
+from tests.kinds.registration import registered
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import policy
 
@@ -111,9 +111,8 @@ def run_controller(world, workers_ready=True):
     world.settle()
 
 
-@pytest.mark.parametrize("kind", [EXAMPLE, load_released_kind(inherits=True)], ids=["example", "released"])
-def test_each_step_waits_until_every_pod_of_its_groups_is_ready(tmp_path, kind):
-    with registered(kind):
+def test_each_step_waits_until_every_pod_of_its_groups_is_ready(tmp_path):
+    with registered(EXAMPLE):
         world = ObservedWorld(tmp_path)
         world.commit({"specs/chat.yaml": leader_worker_set("engine:1"), "specs/policy.yaml": policy()})
         world.settle()

@@ -16,7 +16,6 @@ from gitops_rollout.onboarding.proposal.free_gpus import FreeGpus
 from tests.cli.shell import run
 from tests.cluster.support.installation import service_account_token
 from tests.onboarding.cluster import create
-from tests.onboarding.cluster import namespace as namespace  # noqa: PLC0414
 from tests.source.capacity_specs import ENGINE, KINDS, NO_SURGE, on_nodes, workload
 
 pytestmark = pytest.mark.slow

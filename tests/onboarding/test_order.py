@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.onboarding.proposal.layout import Unit, group_environments
+from gitops_rollout.onboarding.proposal.layout import Unit, plan_layout
 from gitops_rollout.onboarding.proposal.order import order_production
 from gitops_rollout.onboarding.proposal.settings import Notes
 from tests.cli.shell import run
@@ -21,7 +21,7 @@ def order(workloads_by_folder, first=""):
         Unit(folder, frozenset(WorkloadKey("serving", "ModelServing", name) for name in names.split()))
         for folder, names in workloads_by_folder.items()
     ]
-    ordered = order_production(group_environments(units, ()), first, (), (), Notes())
+    ordered = order_production(plan_layout(units, ()).environments, first, (), (), Notes())
     return ", ".join("<".join((found.name, *found.after)) for found in ordered)
 
 

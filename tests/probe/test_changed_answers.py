@@ -10,8 +10,8 @@ from gitops_rollout.gates.text.external_checks_section import describe_external_
 from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.probe import client
 from gitops_rollout.probe.circumstances import Circumstances
-from gitops_rollout.probe.distance import PROMPTS
 from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
+from gitops_rollout.probe.scored_prompts import PROMPTS
 from gitops_rollout.report.workload_status import status_of
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.facts import Answer

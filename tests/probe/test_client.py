@@ -10,7 +10,7 @@ import trustme
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.judge import Call
+from gitops_rollout.probe.conversation import Call
 from gitops_rollout.probe.targets import Target
 
 

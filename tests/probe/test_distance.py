@@ -6,7 +6,8 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.probe import distance
-from gitops_rollout.probe.distance import LIMIT, PROMPTS, choose_limit, compare, read_answer
+from gitops_rollout.probe.distance import LIMIT, choose_limit, compare, read_answer
+from gitops_rollout.probe.scored_prompts import PROMPTS
 
 USUAL = {"a": 0.6, "b": 0.3, "c": 0.05}
 SWAPPED = {"b": 0.6, "a": 0.3, "c": 0.05}

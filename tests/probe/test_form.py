@@ -7,7 +7,8 @@ from random import Random
 import pytest
 
 from gitops_rollout.api.policy.probe import AnswerChange, Api, Probe, ProbeRequest
-from gitops_rollout.probe.judge import Stopped, run_probe
+from gitops_rollout.probe.conversation import Stopped
+from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.rollout.state.facts import Answer

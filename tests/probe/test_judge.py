@@ -9,8 +9,9 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.judge import MAX_MODELS, Pair, run_probe
-from gitops_rollout.probe.replies import Ending, Reply, parse_reply
+from gitops_rollout.probe.conversation import MAX_MODELS
+from gitops_rollout.probe.judge import run_probe
+from gitops_rollout.probe.replies import Ending, Pair, Reply, parse_reply
 from gitops_rollout.rollout.state.facts import Answer
 from tests.probe.support import probe_ports
 from tests.servers.engine import Engine, serve_engine

@@ -16,7 +16,6 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
-from tests.cluster.conftest import canary as canary  # noqa: PLC0414
 from tests.cluster.support.stage import KthenaPlayers
 from tests.drawn import LONG
 from tests.probe.support import EMBEDS, MARKS

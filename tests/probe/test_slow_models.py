@@ -7,7 +7,8 @@ import pytest
 
 from gitops_rollout.api.policy.probe import Api, Probe
 from gitops_rollout.probe.client import _STREAM_SECONDS, _is_out_of_time
-from gitops_rollout.probe.judge import Call, Stopped, run_probe
+from gitops_rollout.probe.conversation import Call, Stopped
+from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.recording import Recorder, replay_stable
 from gitops_rollout.probe.replies import Ending, Pair, Reply
 from gitops_rollout.rollout.state.facts import Answer

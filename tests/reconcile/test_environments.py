@@ -46,5 +46,5 @@ def test_a_workload_waits_until_the_earlier_environment_is_stable_at_its_commit(
             raise RemoteUnavailable("it is down")
         return Environment(Report(name, commit, None, workloads), contains)
 
-    reasons = EarlierEnvironments(["staging"], read_environment).hold_reasons(key(), COMMIT, NOON)
+    reasons = str(EarlierEnvironments(["staging"], read_environment).find_hold(key(), COMMIT, NOON) or "")
     assert (reasons == waits) if not waits else reasons.startswith(waits)

@@ -66,9 +66,3 @@ def test_the_end_of_a_soak_is_not_shown_as_the_end_of_a_freeze() -> None:
     assert report.gate_from is not None
     waiting = status_of(report).waiting
     assert (waiting.what, waiting.who) == ("freeze launch", "the freeze's owner")
-
-
-@pytest.mark.parametrize("field", ["awaited_environment", "awaited_rollouts", "awaited_fix"])
-def test_a_text_from_the_python_api_still_holds_the_gate(field: str) -> None:
-    report = report_under(**{field: "something"})
-    assert (report.closed, report.gate_branch) == ("something", "")

@@ -7,10 +7,10 @@ import pytest
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.report.check_rows import CheckResult, CheckRow
-from gitops_rollout.report.health import Evidence, Health, diagnose
+from gitops_rollout.report.health import Evidence, diagnose
 from gitops_rollout.report.outline import Outline, RevisionOutline
 from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import Reason
+from gitops_rollout.report.reasons import Health, Reason
 from gitops_rollout.report.replica_counts import ComponentReplicas
 from gitops_rollout.report.revision_rows import RevisionRow
 from gitops_rollout.report.workload_view import view_of

@@ -11,8 +11,9 @@ import pytest
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.rollout.state import rollout_file
+from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.rollout.state.model import FORMAT, RolloutFile
+from gitops_rollout.rollout.state.model import RolloutFile
 from gitops_rollout.rollout.state.rollout_file import serialize_rollout_file
 from tests import gitrepo
 from tests.reconcile.support.scenarios import STEPS, merged_gate

@@ -67,7 +67,7 @@ def _find_tests_of(root: Path, path: PurePosixPath) -> list[str]:
         return [EVERYTHING]
     if path.parts[0] == "gitops_rollout":
         package = path.parts[1].removesuffix(".py")
-        return [f"tests/{folder}" for folder in (package, *_OTHER_FOLDERS.get(package, ()), "compat")]
+        return [f"tests/{folder}" for folder in (package, *_OTHER_FOLDERS.get(package, ()))]
     if path.parts[0] != "tests":
         return [f"tests/{folder}" for folder in _DOCUMENTATION]
     if path.name == "conftest.py":

@@ -17,9 +17,9 @@ def write(root, files):
         (root / name).write_text(text)
 
 
-@pytest.mark.parametrize("package", [name for name in PACKAGES if name not in ("compat", "py.typed")])
-def test_every_package_has_tests_beside_those_of_its_released_names(package):
-    assert set(find_tests(ROOT, [f"gitops_rollout/{package}"])) > {"tests/compat"}
+@pytest.mark.parametrize("package", [name for name in PACKAGES if name != "py.typed"])
+def test_every_package_has_tests(package):
+    assert find_tests(ROOT, [f"gitops_rollout/{package}"])
 
 
 def test_every_folder_of_long_tests_belongs_to_a_package_or_to_the_manual():

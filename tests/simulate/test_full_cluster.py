@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.probe import Api, Probe
-from gitops_rollout.probe.judge import Pair, run_probe
-from gitops_rollout.probe.replies import Reply
+from gitops_rollout.probe.judge import run_probe
+from gitops_rollout.probe.replies import Pair, Reply
 from gitops_rollout.reconcile.rules import turns
 from gitops_rollout.rollout.state.external_checks import CheckState
 from gitops_rollout.rollout.state.inputs import Command

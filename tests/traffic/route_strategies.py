@@ -7,8 +7,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.traffic.gateway_api.precedence import Request
-from gitops_rollout.traffic.gateway_api.render import TrafficSplit
-from gitops_rollout.traffic.pools import Pool
+from gitops_rollout.traffic.pools import Pool, TrafficSplit
 from tests.traffic.route_specs import http_route, resolved_gateway
 
 STABLE, CANDIDATE = "chat-stable", "chat-candidate"

@@ -46,11 +46,6 @@ def check_cron(cron: str) -> str:
     return cron
 
 
-def check_zone(tz: str) -> str:
-    """Return the IANA name of the time zone `tz`, or raise ValueError for the user."""
-    return parse_zone(tz)
-
-
 def check_length(duration: int) -> int:
     """Return `duration` if it is a valid window length; otherwise raise ValueError for the user."""
     if not 0 < duration <= LONGEST_WINDOW:
@@ -73,7 +68,7 @@ class Window:
     def __post_init__(self) -> None:
         check_cron(self.cron)
         check_length(self.duration)
-        check_zone(self.tz)
+        parse_zone(self.tz)
 
     def end(self, now: datetime) -> datetime | None:
         """Return when the window closes (UTC) if it is open at `now`, otherwise None."""

@@ -14,9 +14,9 @@ from pydantic import WithJsonSchema as Schema
 from gitops_rollout.api.base_model import DURATION_SCHEMA, DocumentModel
 from gitops_rollout.api.duration import parse_duration_value
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.api.policy.calendar import Freeze, Window, check_cron, check_length, check_zone
+from gitops_rollout.api.policy.calendar import Freeze, Window, check_cron, check_length
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.spelling.instants import parse_instant
+from gitops_rollout.api.spelling.instants import parse_instant, parse_zone
 from gitops_rollout.api.validation import validation_problems
 
 _NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
@@ -57,7 +57,7 @@ class WindowModel(DocumentModel):
         )
     )
     duration: Length = Field(description="How long the window stays open, such as 8h; at most 31d.")
-    tz: Annotated[str, AfterValidator(check_zone)] = Field(
+    tz: Annotated[str, AfterValidator(parse_zone)] = Field(
         description="The time zone of the cron line, such as Europe/Berlin or UTC."
     )
 

@@ -6,7 +6,7 @@ Inference Extension (GAIE). Class docstrings and field descriptions are copied i
 
 from typing import Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationError, WithJsonSchema, model_validator
+from pydantic import BeforeValidator, Field, ValidationError, WithJsonSchema, model_validator
 from pydantic.alias_generators import to_camel
 
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel
@@ -28,14 +28,6 @@ Name = Annotated[str, Field(min_length=1, max_length=253)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 Opaque = Annotated[dict[str, Json], WithJsonSchema(ANY_FORM)]
 """A part of an HTTPRoute, which is not validated here."""
-
-
-def _check_route_reference(reference: str) -> str:
-    parse_route_reference(reference)
-    return reference
-
-
-RouteReference = Annotated[str, Field(min_length=1, max_length=317), AfterValidator(_check_route_reference)]
 
 
 def _check_route_references(value: object) -> object:

@@ -18,9 +18,14 @@ from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_faults, check_from_model
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, SERVICE_ROUTE, parse_route_reference
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, LabelModel, traffic_from_model
-from gitops_rollout.api.policy.policy import COUNTS_NEED_REPLICAS, DOCUMENT_FIELDS, GateMode, Timeouts
-from gitops_rollout.api.policy.policy import PolicyFields as PolicyFields  # noqa: PLC0414
-from gitops_rollout.api.policy.policy import StepFields as StepFields  # noqa: PLC0414
+from gitops_rollout.api.policy.policy import (
+    COUNTS_NEED_REPLICAS,
+    DOCUMENT_FIELDS,
+    GateMode,
+    PolicyFields,
+    StepFields,
+    Timeouts,
+)
 from gitops_rollout.api.policy.schema import (
     PolicyModel,
     RolloutModel,

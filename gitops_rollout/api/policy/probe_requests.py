@@ -14,7 +14,7 @@ from pydantic import Field, ValidationError, WithJsonSchema, field_validator, mo
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.checks import Check
-from gitops_rollout.api.policy.parsing import PolicyFields
+from gitops_rollout.api.policy.policy import PolicyFields
 from gitops_rollout.api.policy.probe import Api, Expectation, ProbeRequest
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.validation import validation_problems

@@ -57,7 +57,7 @@ def list_gates(
         if index:
             show_line("")
         if verbose:
-            rollouts.show_workload(workload, formatter, long=True)
+            rollouts.show_workload(workload, formatter)
         else:
             details = Details(workload, formatter.view(workload), formatter)
             details.show_heading("")

@@ -247,8 +247,6 @@ def _choose_url(named: str | None, checkout: Checkout | None, *, needs_https: bo
 
 def _select_given(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that the user gave, and that a later run remembers."""
-    if isinstance(url := parameters["prometheus"], str):  # from a program for an earlier release
-        parameters = {**parameters, "prometheus": [url]}
     return {
         name: value
         for name, value in parameters.items()

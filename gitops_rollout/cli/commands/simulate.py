@@ -339,7 +339,6 @@ def _finding_json(finding: Violation) -> Json:
     return {
         "step": finding.tick,
         "id": finding.invariant.id,
-        "numbers": finding.invariant.numbers,
         "invariant": finding.invariant.sentence,
         "seen": finding.description,
     }

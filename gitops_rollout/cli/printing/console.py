@@ -127,10 +127,9 @@ def show_problems(
     problems: Iterable[Problem],
     warnings: Iterable[Problem],
     *,
-    shown: frozenset[Problem] = frozenset(),
     fold: bool = False,
 ) -> None:
-    """Print warnings and refusals to standard error, without duplicates or the refusals in `shown`.
+    """Print warnings and refusals to standard error, without duplicates.
 
     With `fold`, a persistent warning that many files share is printed for one file, with a count of the
     others.
@@ -148,7 +147,7 @@ def show_problems(
         # `validate` reads no output, so it cannot know whether this one still applies.
         label = "note" if warning.code == "ROUTE_NEEDS_CLUSTER" else "warning"
         show_message(label, single_line(f"{warning}{suffix}"))
-    refused = [problem for problem in dict.fromkeys(problems) if problem not in shown]
+    refused = list(dict.fromkeys(problems))
     for problem in refused:
         show_message("refused", single_line(str(problem)))
     if err.is_terminal and (listed or refused):

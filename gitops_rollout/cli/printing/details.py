@@ -105,10 +105,10 @@ class Details:
         for line in [heading] if len(heading) <= width() else parts:
             show_line(line, "bold")
 
-    def show_summary(self, *, explain: bool = False) -> None:
-        """Print health, position and change. With `explain`, add the full message even if all is well."""
+    def show_summary(self) -> None:
+        """Print health, position and change."""
         self._show_health()
-        self._show_progress(explain=explain)
+        self._show_progress(explain=False)
         if self.view.status.reason != Reason.STABLE:
             show_field("State", self.view.status.reason, "dim")
 

@@ -42,7 +42,7 @@ def show_pass(report: Report, formatter: StatusFormatter, *, verbose: bool = Fal
     if verbose:
         for workload in notable:
             show_line("")
-            show_workload(workload, formatter, long=True)
+            show_workload(workload, formatter)
     else:
         show_changes(notable, formatter)
     total = len({*report.skippable_workloads, *(str(workload.key) for workload in report.workloads)})
@@ -118,11 +118,9 @@ def show_applied(report: Report, *, verbose: bool = False) -> None:
         )
 
 
-def show_workload(
-    report: WorkloadReport, formatter: StatusFormatter, *, long: bool = False, pipeline: str = ""
-) -> None:
-    """Print one workload in detail. With `long`, add its full message and every changed field."""
-    Details(report, formatter.view(report), formatter).show_all(pipeline, long=long)
+def show_workload(report: WorkloadReport, formatter: StatusFormatter) -> None:
+    """Print one workload in detail, with its full message and every changed field."""
+    Details(report, formatter.view(report), formatter).show_all("", long=True)
 
 
 def show_all_problems(

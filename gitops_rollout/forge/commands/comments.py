@@ -103,11 +103,6 @@ def unanswered_commands(comments: Sequence[Comment]) -> tuple[CommentCommand, ..
     )
 
 
-def executable_commands(comments: Sequence[Comment]) -> tuple[CommentCommand, ...]:
-    """Return the unanswered commands that are well formed enough to execute."""
-    return tuple(command for command in unanswered_commands(comments) if not command.invalid_reason)
-
-
 def commands_in(comment: Comment) -> Iterator[CommentCommand]:
     """Yield every command line of a comment. Quoted lines (`> /rollout abort`) are ignored."""
     occurrences: Counter[str] = Counter()
@@ -194,9 +189,3 @@ def promoted_by(comments: Sequence[Comment]) -> str:
 def has_reply_marker(comment: Comment) -> bool:
     """Check whether a comment contains reply markers, regardless of its author."""
     return bool(_REPLY_MARKER.search(comment.body) or _LEGACY_MARKER.search(comment.body))
-
-
-def latest_own_reply(comments: Sequence[Comment]) -> Comment | None:
-    return next(
-        (comment for comment in reversed(comments) if comment.ours and has_reply_marker(comment)), None
-    )

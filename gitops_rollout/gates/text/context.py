@@ -16,12 +16,11 @@ from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.strategies.own_sizes import controls_of
 from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.route_kinds import HttpRoute, route_of
+from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.rollout.transitions import required_facts
 
 DETAILS_HEADING = "Details:"
 STEP_HEADING = "In this step:"
-ROUTE_ACCEPTED = HttpRoute.acceptance
 
 
 class ChecklistHeading(str):
@@ -86,13 +85,6 @@ class GateContext:
     """The backends of each revision, if the user keeps their own route."""
     setbacks: tuple[AttemptRecord, ...] = ()
     """The earlier attempts with this revision that failed or were aborted, newest first."""
-
-    def __post_init__(self) -> None:
-        # One release had `setbacks` in the position that the next gave to `targets`.
-        sixteenth: Sequence[object] = self.targets
-        if sixteenth and isinstance(sixteenth[0], AttemptRecord):
-            object.__setattr__(self, "setbacks", sixteenth)
-            object.__setattr__(self, "targets", ())
 
     def footprint(self, key: WorkloadKey, revision: str) -> Sequence[ComponentImpact]:
         """Return the pods and GPUs of a recorded revision at its full size."""

@@ -32,7 +32,7 @@ from gitops_rollout.gates.text.step_phrases import (
     version_names,
 )
 from gitops_rollout.gates.text.what_changes_section import describe_change
-from gitops_rollout.rollout.state.approvals import ApprovalLoss
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, ApprovalLoss
 from gitops_rollout.rollout.state.external_checks import checks_blocking_weight
 from gitops_rollout.rollout.state.facts import UNCONTESTED, Answer
 from gitops_rollout.rollout.state.gate import (
@@ -44,7 +44,6 @@ from gitops_rollout.rollout.state.gate import (
     PROMOTE,
     REPLICAS,
     TAKE_OVER,
-    TRAFFIC_SUFFIX,
     TRAFFIC_TO_STABLE,
     UNPROTECTED,
     Gate,

@@ -160,7 +160,7 @@ def list_options(finder: RouteFinder, key: WorkloadKey, capabilities: Capabiliti
 
     found = (frontend.with_frontend(route, spec, capabilities.frontends) for route in possible_routes)
     routes = [route for route in found if route is not None]
-    options = [parallel(steps.weighted_steps(count), route) for route in routes]
+    options = [parallel(steps.weighted_steps(), route) for route in routes]
     options += [parallel(steps.header_steps(count), route) for route in routes]
     # A server that opts in has its clients already, and a Gateway that does not lead to it is not among them.
     if not possible_routes and (kind.needs_opt_in or not finder.gateways_for(key.namespace)):
@@ -218,13 +218,6 @@ def with_running_counts(kind: Kind, spec: Spec, cluster: ClusterFacts, canary: C
     counts = {**kind.counts(spec.controls), **(kind.counts(running.controls) if running else {})}
     totals = {name: max(1, counts[name]) for name in kind.planned_components(spec.text, spec.controls)}
     return replace(spec, controls=with_observed_counts(kind.with_counts(spec.controls, totals), totals))
-
-
-def lack_metrics(finder: RouteFinder, keys: Sequence[WorkloadKey]) -> bool:
-    """Return whether Prometheus could not count the failures of any of these workloads."""
-    observed = Capabilities(observes=True, has_metrics=True)
-    found = (_single_step(finder, finder.source.specs[key], observed, ()).checks for key in keys)
-    return bool(keys) and all(checks is None or checks.has_only_means for checks in found)
 
 
 def _single_step(

@@ -54,13 +54,6 @@ class Checks:
         return checks
 
 
-def choose_checks(
-    kind: Kind, spec: Spec, declared_engines: Iterable[str], *, rolls_back: bool
-) -> Checks | None:
-    """Return the checks that the spec suggests, or None. `declared_engines` come from ModelServers."""
-    return explain_checks(kind, spec, declared_engines, None, rolls_back=rolls_back)[0]
-
-
 def explain_checks(
     kind: Kind,
     spec: Spec,

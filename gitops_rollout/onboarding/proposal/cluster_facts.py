@@ -79,11 +79,6 @@ class ClusterFacts:
                 detected.update(setting.detect(self.crds, images))
         return detected
 
-    # Only programs written for earlier releases read these.
-    kthena = property(lambda self: self.controller_settings.get("kthena"))
-    dynamo = property(lambda self: self.controller_settings.get("dynamo"))
-    dynamo_version = property(lambda self: self.controller_settings.get("dynamoVersion"))
-
     @property
     def runs_service(self) -> bool:
         """Whether gitops-rollout is installed under its usual name."""

@@ -11,14 +11,11 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.onboarding.proposal.relations import Contents, Relations, find_relations
-from gitops_rollout.passthrough.sync_review import APPLICATION_KINDS
 from gitops_rollout.source.file_discovery import is_within
-from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import ObjectKey
 
 DEFAULT_PIPELINE = "default"
@@ -141,11 +138,6 @@ def single_environment(units: Sequence[Unit], paths: Sequence[str]) -> Environme
         evidence=_describe_workload_folders(units),
         namespace=_namespace_of(units),
     )
-
-
-def group_environments(units: Sequence[Unit], scope: Sequence[str]) -> list[Environment]:
-    """Return the pipelines in rollout order. `scope` has the folders that the user chose, if any."""
-    return plan_layout(units, scope).environments
 
 
 def plan_layout(units: Sequence[Unit], scope: Sequence[str]) -> Layout:
@@ -423,53 +415,6 @@ def _namespace_of(units: Iterable[Unit]) -> str:
     """Return the default namespace that the units need; empty if they need none, or several."""
     namespaces = _needed_namespaces(units)
     return namespaces.pop() if len(namespaces) == 1 else ""
-
-
-def has_other_applications(unit: Unit) -> bool:
-    """Return whether a unit runs something beside its workloads that they do not use."""
-    if not unit.contents.specs:
-        return False
-    foreign = _relate([unit], ()).foreign[unit.folder]
-    return any(key.kind in APPLICATION_KINDS for key in foreign)
-
-
-def can_separate(whole: Unit, parts: Sequence[Unit]) -> bool:
-    """Return whether the folders of a kustomization yield its workloads without its other applications.
-
-    The kustomization must not change those folders, nor add an object that the workloads' rollouts need.
-    """
-    built = whole.contents
-    if len(_index_specs(built.specs)) != len(whole.workloads):
-        return False  # a workload is invalid, so it cannot be compared
-    foreign = _relate(parts, ()).foreign
-    own = _join_contents([part for part in parts if not foreign[part.folder]])
-    if not _is_built_unchanged(own, built):
-        return False
-    other_objects = {key: value for key, value in built.objects.items() if key not in own.objects}
-    folders = {"own": Contents(objects=own.objects), "rest": Contents(objects=other_objects)}
-    return "rest" not in find_relations(built.specs, folders).evidence
-
-
-def _join_contents(units: Sequence[Unit]) -> Contents:
-    objects: dict[ObjectKey, Object] = {}
-    policies: list[SourceItem] = []
-    for unit in units:
-        objects.update(unit.contents.objects)
-        policies.extend(unit.contents.policies)
-    return Contents(tuple(_specs_of(units)), objects, tuple(policies))
-
-
-def _is_built_unchanged(written: Contents, built: Contents) -> bool:
-    """Return whether a build differs from the written documents only by additional objects."""
-    if _index_specs(written.specs) != _index_specs(built.specs):
-        return False
-    if [policy.value for policy in written.policies] != [policy.value for policy in built.policies]:
-        return False
-    return all(built.objects.get(key) == value for key, value in written.objects.items())
-
-
-def _index_specs(specs: Iterable[Spec]) -> dict[WorkloadKey, tuple[Object, Object]]:
-    return {spec.key: (spec.text, spec.controls) for spec in specs}
 
 
 def share_workloads(units: Iterable[Unit]) -> bool:

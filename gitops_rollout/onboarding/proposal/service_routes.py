@@ -33,8 +33,9 @@ from gitops_rollout.passthrough.bypasses import serving_part
 from gitops_rollout.passthrough.followed_services import is_for_discovery, list_proxy_ports, may_reach_ports
 from gitops_rollout.passthrough.ways_in import selects
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
+from gitops_rollout.traffic.gateway_api.target_port import pod_port
 from gitops_rollout.traffic.kthena.selection import role_endpoints
+from gitops_rollout.traffic.neighbours import backend_selector
 
 _PROXY = re.compile("proxy|auth|envoy|nginx|caddy|rout")
 _POD_DISCOVERY = re.compile(r"pod-ip .*--k8s-label-selector[= ](\S+)")

@@ -53,8 +53,8 @@ def replica_steps(count: int | None) -> tuple[ProposedStep, ...]:
     return tuple({step.replicas(count or 100): step for step in steps}.values())
 
 
-def weighted_steps(count: int | None) -> tuple[ProposedStep, ...]:  # noqa: ARG001
-    """Return steps by traffic weight. They are the same for any `count`, even a single replica.
+def weighted_steps() -> tuple[ProposedStep, ...]:
+    """Return steps by traffic weight. They are the same for any count, even a single replica.
 
     The candidate gets more than its share of the replicas. It has not seen the turns of a conversation that
     went to stable, so it has up to twice the prompt tokens to process, which would overload a busy service.

@@ -7,9 +7,10 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.diff.servers import DEPLOYING_KINDS, Site
 from gitops_rollout.onboarding.synced import server_signs
+from gitops_rollout.onboarding.synced.chart_renderer import Release
 from gitops_rollout.onboarding.synced.findings import Findings
 from gitops_rollout.onboarding.synced.release_values import summarize_release
-from gitops_rollout.onboarding.synced.sites import Inventory, Release
+from gitops_rollout.onboarding.synced.sites import Inventory
 from gitops_rollout.source.helm.release import NotRendered
 from gitops_rollout.source.model_servers import runs_model
 from gitops_rollout.source.parsed_source import ObjectKey

@@ -14,8 +14,8 @@ from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.kinds.values import without
 from gitops_rollout.onboarding.remote_charts import list_charts
 from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.chart_renderer import Release
 from gitops_rollout.onboarding.synced.charts import find_local_chart
-from gitops_rollout.onboarding.synced.sites import Release
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.source.helm.origins.inputs import merge_values
 from gitops_rollout.source.helm.release import resolve_path

@@ -16,8 +16,9 @@ from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.onboarding.proposal.layout import contains
 from gitops_rollout.onboarding.synced.builds import Builder
+from gitops_rollout.onboarding.synced.chart_renderer import Release
 from gitops_rollout.onboarding.synced.release_values import list_files, read_release
-from gitops_rollout.onboarding.synced.sites import Inventory, Release
+from gitops_rollout.onboarding.synced.sites import Inventory
 from gitops_rollout.onboarding.synced.targets import Target
 from gitops_rollout.passthrough.reference_index import key_of
 from gitops_rollout.semantics.paths import find_fields

@@ -18,7 +18,7 @@ from gitops_rollout.onboarding.proposal.layout import environment_of
 from gitops_rollout.onboarding.survey import SourceFiles, Survey
 from gitops_rollout.onboarding.synced import charts
 from gitops_rollout.onboarding.synced.builds import Builder, Built
-from gitops_rollout.onboarding.synced.chart_renderer import ChartRenderer, Release, title_site
+from gitops_rollout.onboarding.synced.chart_renderer import ChartRenderer, title_site
 from gitops_rollout.onboarding.synced.targets import (
     SyncGraph,
     Target,
@@ -36,8 +36,6 @@ from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.model_servers import mentions_engine, shows_server
 from gitops_rollout.source.sync_folders import SyncFolders, target_cluster
 from gitops_rollout.source.sync_overlays import list_sources, title_of
-
-__all__ = ["Inventory", "Release", "name_targets", "title_site"]
 
 _FIXED_REVISION = re.compile(r"refs/tags/.+|[0-9a-f]{7,40}|v?\d+\.\d+\.\d+")
 _SERVER_WORD = re.compile(rb"gpu|inference|serving|llm|model|dynamo")

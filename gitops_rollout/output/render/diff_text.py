@@ -13,8 +13,6 @@ from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic import routing
 
 _CURRENT_SPELLINGS = {"policy/renamesGraph": "policy/renames"}
 """Paths that keep an older spelling in JSON output."""
@@ -112,20 +110,6 @@ def _as_list_items(lines: list[str]) -> Iterator[str]:
             yield from () if previous.startswith(BLOCK_INDENT) else ("",)
             yield f"  {line}"
         previous = line
-
-
-def traffic_text(state: State) -> str:
-    """Describe the traffic split, such as `90 % r1…, 10 % r2…, x-canary: true r2…`; empty without a route."""
-    route, published = routing.published_route(state), state.published
-    if route is None:
-        return ""
-    weight = published.weight or 0
-    shares = [(100 - weight, state.stable), (weight, state.candidate)]
-    weighted = [f"{share} % {revision}" for share, revision in shares if share]
-    by_header = [f"{route.header.name}: {route.header.value} {state.candidate}"] if published.header else []
-    shadow_note = f" (the source's route {route.replaces} may keep the traffic while it exists)"
-    shadowed = state.routed is not None and state.routed.stage == "beside"
-    return ", ".join([*weighted, *by_header]) + (shadow_note if shadowed else "")
 
 
 def join_lines(lines: Iterable[str]) -> str:

@@ -36,8 +36,9 @@ from gitops_rollout.output.render.traffic import render_traffic, traffic_items, 
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.allocation.publish import graphs_after_step
+from gitops_rollout.rollout.state.approvals import Approval
 from gitops_rollout.rollout.state.gate import Gate, everything_approved
-from gitops_rollout.rollout.state.model import Approval, Fence, Graph, RolloutFile, State, encode_partition
+from gitops_rollout.rollout.state.model import Fence, Graph, RolloutFile, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
 from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body

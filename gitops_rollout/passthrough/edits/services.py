@@ -8,7 +8,8 @@ from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.edits.pods import Need, Transition
 from gitops_rollout.passthrough.ways_in import selects
 from gitops_rollout.rollout.state.kept_fields import Keeping
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector, pod_port
+from gitops_rollout.traffic.gateway_api.target_port import pod_port
+from gitops_rollout.traffic.neighbours import backend_selector
 
 PORT_FIELDS = ("ports", "targetPorts", "targetPortNumber")
 

@@ -13,6 +13,7 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE
 from gitops_rollout.passthrough.attachments.extension import (
@@ -34,7 +35,7 @@ from gitops_rollout.passthrough.attachments.successors import (
 )
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import read_references
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.objects.written_references import read_written_policies
 from gitops_rollout.reconcile.snapshot import Snapshot

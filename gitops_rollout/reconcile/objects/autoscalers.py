@@ -12,11 +12,12 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.autoscalers import targets
 from gitops_rollout.kinds.autoscalers.metric_selectors import Rename
 from gitops_rollout.kinds.autoscalers.targets import Target, scale_target_name
 from gitops_rollout.output.render.root import OTHERS
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.stored_objects import read_state
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.rollout.state.kept_fields import Limits

@@ -19,6 +19,7 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import find_config_maps
@@ -28,7 +29,7 @@ from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.ungated_config import warn_of_ungated_config
 from gitops_rollout.reconcile.pass_cache import fingerprint

@@ -11,6 +11,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_object
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.passthrough.edits.messages import EDIT_DEFERRED
@@ -23,7 +24,7 @@ from gitops_rollout.passthrough.sops_secrets import (
     mask,
     may_be_same,
 )
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.still_needed import RENAMING_KINDS, NeedsAfterPass, read_needs
 from gitops_rollout.reconcile.snapshot import Snapshot
 

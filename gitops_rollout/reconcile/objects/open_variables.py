@@ -11,10 +11,11 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.sync_tools.syncers import KUSTOMIZATION
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.passthrough.post_build import may_substitute
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.semantics.flux_variables import OPEN_VARIABLES, list_open_variables
 from gitops_rollout.semantics.sops import is_encrypted

@@ -19,7 +19,7 @@ from gitops_rollout.api.json_values import Json, Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.load import load_published
-from gitops_rollout.documents.published_manifest import read_object as read_object  # noqa: PLC0414  # re-exported
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output

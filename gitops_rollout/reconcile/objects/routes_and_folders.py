@@ -90,11 +90,6 @@ def folders_after_pass(
     return [f"{namespace}/{name}" for namespace, name in after]
 
 
-def replaced_routes(snapshot: Snapshot, states: States) -> set[str]:
-    """Return the source's routes, as folder/file, that must not be published."""
-    return plan_user_routes(snapshot, states).withheld
-
-
 def plan_user_routes(snapshot: Snapshot, states: States) -> UserRoutes:
     """Divide the replaced routes, and keep a route with the name of a generated one from being added."""
     routes = divide_routes(snapshot, states)

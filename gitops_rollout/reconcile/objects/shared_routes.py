@@ -12,11 +12,12 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, ROUTE_GROUPS, Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.autoscalers.targets import with_source_spec
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.objects.service_monitors import exclude_pools
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot

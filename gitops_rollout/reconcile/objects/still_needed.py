@@ -25,6 +25,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_kind
 from gitops_rollout.output.render.root import OTHERS
@@ -37,7 +38,6 @@ from gitops_rollout.passthrough.workload_needs import (
     WorkloadNeeds,
     summarize_needs,
 )
-from gitops_rollout.reconcile.objects.passthrough import read_object
 from gitops_rollout.reconcile.snapshot import Snapshot, unknown_kind_problem
 from gitops_rollout.revision.config_maps import plain_uses_in
 from gitops_rollout.revision.history import History

@@ -10,9 +10,10 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.output.render.root import PassThroughObject
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, read_object
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.semantics.flux_variables import (
     list_open_variables,
 )

@@ -32,6 +32,7 @@ from gitops_rollout.reconcile.rules.turns import find_demands
 from gitops_rollout.revision.history import REVISION_LABEL, History
 from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
@@ -267,7 +268,7 @@ def describe_obstacle(forecast: RoomForecast) -> str:
 
 def _build_hold(inputs: PlanInput, planned: Plan, forecast: RoomForecast, cause: str) -> Hold:
     gate = planned.approved if planned.takes_proven_gate else planned.gate
-    step = gate.step.removesuffix(gates.TRAFFIC_SUFFIX) if gate is not None else gates.DRAINED
+    step = gate.step.removesuffix(TRAFFIC_SUFFIX) if gate is not None else gates.DRAINED
     target = f"{gates.COMPLETE} --skip-soak" if step == gates.DRAINED else step
     command = f"gitops-rollout promote {workload_ref(inputs.key)} --to {target} --override --reason REASON"
     remedy = f"{forecast.remedy}. To go on regardless, for all rounds of this step, run `{command}`"

@@ -4,7 +4,7 @@ One verdict is cached for each workload, so a step that does not change is not s
 """
 
 import json
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -16,8 +16,7 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, NextStep, hold_refused_step
+from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, NextStep
 
 RETRY_REFUSED = timedelta(minutes=1)
 """How long a refusal counts. Its cause may be outside Git, such as an admission policy or a quota."""
@@ -37,19 +36,6 @@ class ServerDryRun:
     """False in a pass that carries out an abort or a rollback. Unchecked steps wait for the next pass."""
     _errors: dict[str, str] = field(default_factory=dict)
     """The first failure for each kind, such as a webhook that is down. No further request follows it."""
-
-    def check_step(
-        self,
-        rendered: RenderedPlan,
-        published_files: Mapping[str, bytes],
-        open_gates: Callable[[], Collection[str]],
-        plan_with_hold: Callable[[str], RenderedPlan],
-        now: datetime,
-    ) -> RenderedPlan:
-        """Apply `hold_refused_step` to one plan. `plan_with_hold` receives the hold's message."""
-        return hold_refused_step(
-            rendered, published_files, open_gates, lambda hold: plan_with_hold(hold.message), self.judge, now
-        )
 
     def judge(self, step: NextStep, now: datetime) -> DryRunVerdict | None:
         """Return the server's verdict on a step, from the cache if possible. None if it may not be asked."""

@@ -107,11 +107,6 @@ def remaining_gates(kind: Kind, history: History, state: State) -> list[Gate]:
     return [first, *strategy_of(kind).gates_after(kind, history, state, first)]
 
 
-def find_remaining_gate(kind: Kind, history: History, state: State, step: str) -> Gate | None:
-    """Return the gate of the named step, if that step is due or still to come."""
-    return next((gate for gate in remaining_gates(kind, history, state) if gate.step == step), None)
-
-
 def awaited_drain(kind: Kind, history: History, state: State) -> Fact | None:
     """Return the Drained fact that the due gate requires, if any."""
     gate = next_gate_due(kind, history, state)

@@ -8,9 +8,10 @@ from dataclasses import replace
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.rollout.state.approvals import RolloutApproval
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput, Presence
-from gitops_rollout.rollout.state.model import RolloutApproval, State
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.postponement import Postponement
 from gitops_rollout.rollout.state.timestamps import parse_timestamp

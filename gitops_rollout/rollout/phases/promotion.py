@@ -7,9 +7,9 @@ soaks and checks, but never a fact. The target's own soak and checks apply as us
 
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import Promotion
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.gate import Gate
-from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.partition_math import build_stages, is_lower
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
 

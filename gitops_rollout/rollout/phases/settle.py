@@ -5,7 +5,6 @@ out what must be committed to the output branch as a result.
 """
 
 from dataclasses import replace
-from typing import TypeVar
 
 from gitops_rollout.rollout.phases.source_spec.spec_changes import correct_soak_clock
 from gitops_rollout.rollout.state.builder import PlanBuilder
@@ -14,10 +13,10 @@ from gitops_rollout.rollout.strategies import own_sizes
 from gitops_rollout.rollout.strategies.registry import strategy_of
 from gitops_rollout.rollout.traffic import draining, pool_lifecycle
 
-AnyPlanInput = TypeVar("AnyPlanInput", bound=PlanInput)
 
-
-def with_accepted_strategy(inputs: AnyPlanInput, builder: PlanBuilder) -> AnyPlanInput:
+def with_accepted_strategy[AnyPlanInput: PlanInput](
+    inputs: AnyPlanInput, builder: PlanBuilder
+) -> AnyPlanInput:
     """Return the inputs with `kind` configured for the strategy of the accepted policy."""
     kind = inputs.kind.under(builder.state.strategy)
     return inputs if kind == inputs.kind else replace(inputs, kind=kind)

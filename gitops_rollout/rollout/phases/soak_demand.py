@@ -9,6 +9,7 @@ from typing import NamedTuple
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.rollout.phases import promotion
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
@@ -76,7 +77,7 @@ def _is_exempt(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
     state = builder.state
     # A step's own traffic gate comes before its soak: `half` starts the replicas, `half-traffic` sends them
     # requests, and only then does `half` soak.
-    is_own_traffic = gate.step.endswith(gates.TRAFFIC_SUFFIX) and gate.base_step in builder.approvals.steps
+    is_own_traffic = gate.step.endswith(TRAFFIC_SUFFIX) and gate.base_step in builder.approvals.steps
     return (
         builder.rolling_back
         or (is_own_traffic and not rounds.begins_last_round(kind, state, gate))

@@ -31,11 +31,12 @@ from gitops_rollout.rollout.phases.soak_demand import find_soak_demand
 from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.state import clocks
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import Promotion
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, FactType
 from gitops_rollout.rollout.state.gate import Gate
 from gitops_rollout.rollout.state.inputs import Desired, PlanInput, Presence
-from gitops_rollout.rollout.state.model import Promotion, State
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.timestamps import parse_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -220,13 +221,11 @@ def _without_overridden(
     desired, namespace = inputs.desired, inputs.key.namespace
     if promoted is None or not promoted.override:
         # A running rollout has its slot. Only its successor would have to queue.
-        holds = (
-            hold for hold in desired.all_holds if hold.kind is not HoldKind.QUEUE or not builder.rolling_out
-        )
+        holds = (hold for hold in desired.holds if hold.kind is not HoldKind.QUEUE or not builder.rolling_out)
         return Calendar(builder.policy.windows, desired.freezes, namespace), tuple(holds)
     freezes = [freeze for freeze in desired.freezes if freeze.name not in promoted.freezes]
     lifted = (HoldKind.QUEUE, HoldKind.CAPACITY, HoldKind.ROOM, HoldKind.ENVIRONMENT)
-    holds = (hold for hold in desired.all_holds if hold.kind not in lifted)
+    holds = (hold for hold in desired.holds if hold.kind not in lifted)
     return Calendar((), freezes, namespace), tuple(holds)
 
 
@@ -249,11 +248,6 @@ def find_awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None)
     ):
         return None
     return inputs.desired.find_hold(HoldKind.STABLE_NEEDED)
-
-
-def awaited_fix(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> str:
-    """Return the text of `find_awaited_fix`, or "" if the gate waits for no fix."""
-    return str(find_awaited_fix(inputs, builder, gate) or "")
 
 
 def find_unknown_policy(desired: Desired, state: State) -> Hold | None:

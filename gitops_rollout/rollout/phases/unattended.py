@@ -25,7 +25,7 @@ from gitops_rollout.kinds.revision.client_changes import CLIENTS_AFFECTED
 from gitops_rollout.rollout.phases import promotion
 from gitops_rollout.rollout.phases.vetoes import VALUES_REJECTED
 from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.approvals import ApprovalLoss
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, ApprovalLoss
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import LIVE, UNCONTESTED, Answer, Fact, FactType
 from gitops_rollout.rollout.state.gate import Gate
@@ -239,7 +239,7 @@ def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
         return False
     # A gate that passed at its deadline has no base.
     last = builder.approvals.last
-    if last is not None and last.base and last.step.endswith(gates.TRAFFIC_SUFFIX):
+    if last is not None and last.base and last.step.endswith(TRAFFIC_SUFFIX):
         return False
     return bool(inputs.observation.missing((LIVE, Fact(FactType.ROUTABLE, gate.revision))))
 

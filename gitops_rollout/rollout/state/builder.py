@@ -11,10 +11,11 @@ from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
 from gitops_rollout.rollout.state.abort import Abort, Cause, write_abort, write_cause, write_wait
-from gitops_rollout.rollout.state.approvals import Approvals
+from gitops_rollout.rollout.state.approvals import Approval, Approvals
 from gitops_rollout.rollout.state.changes import PostponementChanges, PublishedChanges, StateChanges
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.model import FORMAT, Approval, Published, State, encode_partition
+from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.rollout.state.model import Published, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
 from gitops_rollout.rollout.state.time_limits import TimeLimits

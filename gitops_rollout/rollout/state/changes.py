@@ -3,7 +3,7 @@
 from typing import TypedDict
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.rollout.state import model
+from gitops_rollout.rollout.state import approvals, model
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.kept_fields import KeptField
@@ -45,12 +45,12 @@ class StateChanges(TypedDict, total=False):
     autoscaling: Autoscaling | None
     planned: dict[str, dict[str, PlannedCount]]
     immediate: int | None
-    promoted: model.Promotion | None
+    promoted: approvals.Promotion | None
     stableAnswers: tuple[StableAnswers, ...]
     quietSteps: tuple[QuietStep, ...]
     loadTests: tuple[LoadTest, ...]
     undecided: tuple[CheckVerdict, ...]
-    approvedOnce: model.RolloutApproval | None
+    approvedOnce: approvals.RolloutApproval | None
     superseded: int | None
     rewound: int | None
     changedVectors: int | None

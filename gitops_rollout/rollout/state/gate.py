@@ -19,9 +19,8 @@ from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.kinds.own_counts import read_own_counts, revision_controls
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX as TRAFFIC_SUFFIX  # noqa: PLC0414
-from gitops_rollout.rollout.state.approvals import Approvals
-from gitops_rollout.rollout.state.model import Approval, State
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, Approval, Approvals
+from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import ReplicaBounds, Stage, build_stages
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.semantics.canonical import canonical_bytes

@@ -19,7 +19,6 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.legacy import LegacyRevision
@@ -126,17 +125,11 @@ class Desired:
     moved_to: str = ""
     """The workload whose `moved-from` annotation names this one."""
     freezes: tuple[Freeze, ...] = ()
-    awaited_environment: str = ""
-    """A text in place of an ENVIRONMENT hold, or "". The service itself sets only `holds`."""
-    awaited_rollouts: str = ""
-    """A text in place of a hold of any other kind, or ""."""
     other_dynamo_namespaces: frozenset[str] = frozenset()
     """A new graph's Dynamo namespace must not be a prefix of one of these, or extend one."""
     route_obstructed: bool = False
     """Whether a user's file occupies the place of the route. No route is then written, and no step taken."""
     config_maps: ConfigMapInputs | None = None
-    awaited_fix: str = ""
-    """A text in place of a STABLE_NEEDED hold, or ""."""
     holds: tuple[Hold, ...] = ()
     """The reasons to wait that the planner cannot see by itself, such as the queue or a dry run."""
     suspended: bool = False
@@ -167,18 +160,8 @@ class Desired:
     is_room_coming: bool = False
     """Whether other rollouts are freeing the GPUs that its pods or its next round lack."""
 
-    @property
-    def all_holds(self) -> tuple[Hold, ...]:
-        """Return `holds`, and a hold for each text that stands in for one."""
-        texts = (
-            (HoldKind.STABLE_NEEDED, self.awaited_fix),
-            (HoldKind.ENVIRONMENT, self.awaited_environment),
-            (HoldKind.OTHER, self.awaited_rollouts),
-        )
-        return (*self.holds, *(Hold(kind, text) for kind, text in texts if text))
-
     def find_hold(self, kind: HoldKind) -> Hold | None:
-        return next((hold for hold in self.all_holds if hold.kind is kind), None)
+        return next((hold for hold in self.holds if hold.kind is kind), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -309,10 +292,6 @@ class PlanInput:
     """Returns the controls that came with the source's pods, without the scaling since a given commit."""
     stop: EmergencyStop | None = None
     """An emergency stop that this plan has to record."""
-
-    def __post_init__(self) -> None:
-        if Kind not in type(self.kind).__mro__:
-            adapt_kinds([self.kind])
 
     def find_change(self) -> str:
         """Return the commit that made the source's revision; empty if it is unknown."""

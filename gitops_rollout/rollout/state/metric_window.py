@@ -231,18 +231,6 @@ def _seconds(timestamp: str) -> int:
     return int(parse_timestamp(timestamp).timestamp())
 
 
-def current_query_schedule(
-    kind: Kind, key: WorkloadKey, history: History, state: State, now: datetime
-) -> QuerySchedule | None:
-    """Return the checks and evaluation times of a soak that has begun."""
-    soak = current_soak(kind, key, history, state, now)
-    return (
-        None
-        if soak is None or soak.ready is None
-        else soak.query_schedule(soak.ready, query_window_seconds(soak.length))
-    )
-
-
 def metric_checks(step: Step) -> tuple[Check, ...]:
     """Return the checks of a step that Prometheus answers."""
     return tuple(check for check in step.checks if not check.external)

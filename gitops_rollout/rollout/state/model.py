@@ -18,16 +18,12 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.rollout.state.abort import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414
 from gitops_rollout.rollout.state.abort import Abort, read_abort
-from gitops_rollout.rollout.state.approvals import Approval as Approval  # noqa: PLC0414
-from gitops_rollout.rollout.state.approvals import Approvals
-from gitops_rollout.rollout.state.approvals import Promotion as Promotion  # noqa: PLC0414
-from gitops_rollout.rollout.state.approvals import RolloutApproval as RolloutApproval  # noqa: PLC0414
+from gitops_rollout.rollout.state.approvals import Approval, Approvals, Promotion, RolloutApproval
 from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.followed_service import SWITCH_WEIGHT, FollowedService
-from gitops_rollout.rollout.state.format_version import FORMAT as FORMAT  # noqa: PLC0414  # re-exported
+from gitops_rollout.rollout.state.format_version import FORMAT
 from gitops_rollout.rollout.state.kept_fields import KeptField
 from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -644,11 +640,6 @@ class State:
         return self.is_postponed or self.waiting_since is not None
 
     @property
-    def reapproved_steps(self) -> tuple[str, ...]:
-        """Return the steps that were approved before the rollout was postponed, under the same policy."""
-        return self.approvals.carried_steps
-
-    @property
     def has_former_sizes(self) -> bool:
         """Return whether the rollout began under a release for which `maxSurge: 0` could still surge."""
         is_older = self.formerSizes or self.format < _NO_SURGE_FORMAT
@@ -712,10 +703,6 @@ class State:
     def rollout_approval(self) -> RolloutApproval:
         """Return the approval that the steps with `gate: Once` need now."""
         return RolloutApproval(self.attempt, self.offered or "", self.accepted.policy_digest)
-
-    @property
-    def is_approved_once(self) -> bool:
-        return self.approvals.once
 
     @property
     def cleans_up_at_deadline(self) -> bool:

@@ -20,16 +20,9 @@ from gitops_rollout.documents.emit import emit
 from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.documents.single_document import load_single
 from gitops_rollout.kinds.values import without
-from gitops_rollout.rollout.state.model import (
-    FORMAT,
-    OLDEST_FORMAT,
-    RENDERER,
-    Approval,
-    Crash,
-    Fence,
-    RolloutFile,
-    State,
-)
+from gitops_rollout.rollout.state.approvals import Approval
+from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.rollout.state.model import OLDEST_FORMAT, RENDERER, Crash, Fence, RolloutFile, State
 from gitops_rollout.semantics.canonical import canonical_bytes
 
 NAME = "rollout.yaml"

@@ -16,13 +16,13 @@ from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.external_checks import checks_blocking_weight, needs_header
 from gitops_rollout.rollout.state.gate import (
     ATTACH,
     DETACH,
     DRAINED,
     TAKE_OVER,
-    TRAFFIC_SUFFIX,
     TRAFFIC_TO_STABLE,
     UNPROTECTED,
     Gate,

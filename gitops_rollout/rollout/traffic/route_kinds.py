@@ -8,12 +8,12 @@ from typing import Protocol
 
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, SERVICE_ROUTE, Gateway
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.workload import WHOLE, Thresholds
+from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.allocation import service_limits
-from gitops_rollout.rollout.allocation.describe import describe, divided_size, to_partition, to_replicas
+from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state.facts import LiveTraffic
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.router_state import manages_routers
@@ -48,14 +48,6 @@ class Route:
     def limit_weight(self, kind: Kind, history: History, weight: int, asked: int | None, /) -> int:
         """Return the possible weight, given the part of a step's weight that the replicas can carry."""
         return service_limits.nearest_weight(describe(kind, history, self.state), weight, asked)
-
-    def limit_growth(self, kind: Kind, history: History, partition: Thresholds, /) -> Thresholds:
-        """Return the part of a step's partition that may be published in this round."""
-        now = describe(kind, history, self.state)
-        size = divided_size(now.candidate)
-        return to_partition(
-            size, service_limits.delay_entry_growth(now, to_replicas(size, partition)), partition
-        )
 
     @property
     def published_share(self) -> int:

@@ -25,7 +25,6 @@ from gitops_rollout.rollout.allocation import limits
 from gitops_rollout.rollout.allocation.describe import describe
 from gitops_rollout.rollout.state import live_groups
 from gitops_rollout.rollout.state.abort import Stage
-from gitops_rollout.rollout.state.model import RESTORING_STEP as RESTORING_STEP  # noqa: PLC0414  # re-exported
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.state.router_bindings import (

@@ -10,10 +10,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from threading import Condition, Thread
-from typing import Generic, TypeVar
 
 log = logging.getLogger("gitops_rollout")
-Value = TypeVar("Value")
 
 _REST_FACTOR = 10
 """A value lives at least this many times as long as its load took."""
@@ -22,7 +20,7 @@ _MAX_STALE_SECONDS = 300
 
 
 @dataclass(slots=True)
-class BackgroundCache(Generic[Value]):
+class BackgroundCache[Value]:
     """Thread-safe. A value expires after `lifetime` seconds, and is still returned while it is reloaded."""
 
     lifetime: float

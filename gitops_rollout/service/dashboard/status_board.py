@@ -5,7 +5,6 @@ rows of the workloads that it examined, so the cost follows the number of change
 version number, which lets open pages know when to refresh.
 """
 
-import re
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -24,8 +23,6 @@ from gitops_rollout.rollout.state.timestamps import format_timestamp
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import PASS_DUE, Row, build_row, with_failures
 
-_MESSAGE_WITH_CODE = re.compile(r"(.*) \[(\w+)\]", re.DOTALL)
-"""Splits `message [code]`."""
 _MAX_CHANGES = 1_000
 """The number of recent changes kept for browsers that reconnect to the event stream."""
 
@@ -60,10 +57,6 @@ class StatusBoard:
     """Pipeline → its setting `after`."""
     unowned_roots: dict[str, tuple[Problem, ...]] = field(default_factory=dict)
     """Pipeline → its warnings about folders of the output branch that no pipeline writes."""
-
-    def knows(self, pipeline: str) -> bool:
-        """Return whether a pass of the pipeline has been recorded."""
-        return pipeline in self.heads
 
     def record_pass(
         self, report: Report, options: str = "", *, has_cluster: bool = False, tense: Tense = Tense.DID
@@ -115,21 +108,15 @@ class StatusBoard:
             and str(row.key) not in report.skippable_workloads
         ]
 
-    def record_error(self, pipeline: str, why: Problem | str) -> None:
-        """Record the error that ended a pass. Earlier callers give it as the text `message [code]`.
+    def record_error(self, pipeline: str, problem: Problem) -> None:
+        """Record the error that ended a pass.
 
         Failures of other components are kept, because the pass did not get to check them again.
         """
-        self.pass_errors[pipeline] = str(why)
+        self.pass_errors[pipeline] = str(problem)
         earlier = (
             failure for failure in self.failures.get(pipeline, ()) if failure.component is not Component.PASS
         )
-        if isinstance(why, Problem):
-            problem = why
-        elif coded := _MESSAGE_WITH_CODE.fullmatch(why):
-            problem = Problem(code=coded[2], message=coded[1])
-        else:
-            problem = Problem(code="Unexpected", message=why)
         self.set_failures(pipeline, (Failure(Component.PASS, problem), *earlier))
 
     def set_failures(self, name: str, failures: Iterable[Failure]) -> None:

@@ -10,7 +10,7 @@ from gitops_rollout.api.json_values import at, with_at
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
-from gitops_rollout.rollout.state.model import Approval
+from gitops_rollout.rollout.state.approvals import Approval
 from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.simulate.cluster.manifests import ManifestCache
 from gitops_rollout.simulate.output_reader import CachedLocation
@@ -26,11 +26,6 @@ class GateBranch:
     approval: Approval
     changes: Changes
     parent: str
-
-    @property
-    def changes_objects(self) -> bool:
-        """Return whether the merge changes any file besides the rollout file."""
-        return any(not path.endswith(f"/{NAME}") for path in self.changes)
 
     @property
     def step_name(self) -> str:

@@ -23,10 +23,10 @@ from gitops_rollout.api.policy.policy import GateMode, Proof, ReplicasFrom, Step
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.external_checks import needs_header
 from gitops_rollout.rollout.state.gate import (
     COMPLETE,
-    TRAFFIC_SUFFIX,
     current_step,
     everything_approved,
     merged_steps,

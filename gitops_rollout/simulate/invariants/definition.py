@@ -6,7 +6,6 @@ The predicates take a `Kind`, the adapter for a workload's Kubernetes kind under
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from gitops_rollout.compat.retired import INVARIANT_NUMBERS
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.simulate.invariants.commit_checks import CommitChange
 from gitops_rollout.simulate.invariants.excuses import Excuse
@@ -68,11 +67,6 @@ class Invariant:
         """Return those of the present excuses that suspend it."""
         careless = (Excuse.CARELESS_USER,) if self.needs_careful_users else ()
         return present.intersection(self.excuses + careless)
-
-    @property
-    def numbers(self) -> str:
-        """The labels that earlier releases printed in place of the id."""
-        return INVARIANT_NUMBERS.get(self.id, self.id)
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,6 +14,7 @@ from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.partition_math import is_lower
@@ -135,8 +136,8 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
     # These gates move or drain traffic within the current step, so they do not wait for its soak.
     merged = plan.approved.step if plan.approved is not None else step.name  # it may be only partly reached
     belongs_to_step = plan.gate.step in (
-        f"{step.name}{gates.TRAFFIC_SUFFIX}",
-        f"{merged}{gates.TRAFFIC_SUFFIX}",
+        f"{step.name}{TRAFFIC_SUFFIX}",
+        f"{merged}{TRAFFIC_SUFFIX}",
         gates.TRAFFIC_TO_STABLE,
         gates.DRAINED,
     )

@@ -15,6 +15,7 @@ from math import ceil
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.kinds.values import read_count
+from gitops_rollout.rollout.state.abort import RESTORING_STEP
 from gitops_rollout.rollout.state.gate import changes_counts
 from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
@@ -160,7 +161,7 @@ def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -
     state = after.state
     if state is None or state.candidate is None:
         return ""
-    if state.published.step == routing.RESTORING_STEP:
+    if state.published.step == RESTORING_STEP:
         # stable regains replicas before traffic, and in one object it takes them from the candidate
         return ""
     if route_of(state).selects_pods and after.is_recovering(state.stable):

@@ -30,7 +30,6 @@ from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, read_policy, r
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.compat.kinds import adapt_kinds
 from gitops_rollout.documents.alias_limits import find_alias_overflow
 from gitops_rollout.documents.ambiguity import find_merge_keys, is_unambiguous
 from gitops_rollout.documents.emit import emit
@@ -128,9 +127,6 @@ class ParseOptions:
         return tuple(
             ReadKind(kind.kind, tuple(kind.api_versions), kind.short) for kind in self.certain_kinds.values()
         )
-
-    def __post_init__(self) -> None:
-        adapt_kinds(self.kinds.values())
 
     @cached_property
     def kind_aliases(self) -> Mapping[str, str]:

@@ -12,8 +12,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, find_metric_source
 from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
-from gitops_rollout.api.policy.parsing import PolicyFields
-from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, Proof, Step
+from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicyFields, Proof, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.rollout.state.metric_subjects import subject_of_spec, why_unusable
 from gitops_rollout.rollout.strategies.traits import strategy_traits

@@ -14,8 +14,17 @@ from gitops_rollout.api.json_values import at, mapping
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
 from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
-from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, StepFields
-from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES, Cleanup, Deletion, Policy, Proof, Timeouts
+from gitops_rollout.api.policy.parsing import RevisionRollout
+from gitops_rollout.api.policy.policy import (
+    MAX_FORMER_STABLES,
+    Cleanup,
+    Deletion,
+    Policy,
+    PolicyFields,
+    Proof,
+    StepFields,
+    Timeouts,
+)
 from gitops_rollout.api.policy.soak import AUTO
 from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
 from gitops_rollout.api.problems import Problem

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.kinds.values import without
+from gitops_rollout.kinds.values import problem, without
 from gitops_rollout.traffic.gateway_api.defaults import EXPERIMENTAL_RULE_FIELDS
 from gitops_rollout.traffic.gateway_api.schema.httproute import route_problems
 from gitops_rollout.traffic.gateway_api.schema.inferencepool import POOL_GROUP
-from gitops_rollout.traffic.gateway_api.schema.nodes import is_integer, problem, quote_value
+from gitops_rollout.traffic.gateway_api.schema.nodes import is_integer, quote_value
 
 EXPERIMENTAL_POOL_GROUP = "inference.networking.x-k8s.io"
 MAX_REVISIONS = 2

@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels
 from gitops_rollout.traffic.gateway_api.render import is_redirect
 from gitops_rollout.traffic.gateway_api.serving_part import find_serving
-from gitops_rollout.traffic.gateway_api.target_port import backend_selector
+from gitops_rollout.traffic.neighbours import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 
 type BackendName = tuple[str, str]

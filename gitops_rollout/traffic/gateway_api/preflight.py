@@ -19,7 +19,6 @@ from gitops_rollout.kinds.validation.names import LABEL_LENGTH, dns_1035_error
 from gitops_rollout.traffic.gateway_api.lint import lint_route
 from gitops_rollout.traffic.gateway_api.precedence import Request, request_for, route_request
 from gitops_rollout.traffic.gateway_api.render import (
-    TrafficSplit,
     is_redirect,
     render_pool,
     render_reference_grants,
@@ -27,7 +26,7 @@ from gitops_rollout.traffic.gateway_api.render import (
 )
 from gitops_rollout.traffic.gateway_api.schema.inferencepool import pool_problems
 from gitops_rollout.traffic.gateway_api.schema.referencegrant import grant_problems
-from gitops_rollout.traffic.pools import MAX_POOL_NAME_LENGTH, Pool
+from gitops_rollout.traffic.pools import MAX_POOL_NAME_LENGTH, Pool, TrafficSplit
 
 _NON_PATH_FIELDS = ("headers", "method", "queryParams")
 

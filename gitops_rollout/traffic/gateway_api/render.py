@@ -20,8 +20,7 @@ from gitops_rollout.traffic.gateway_api.defaults import (
     SERVICE_SETTINGS,
 )
 from gitops_rollout.traffic.metadata import with_copied
-from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, owner_labels, pool_metadata
-from gitops_rollout.traffic.pools import TrafficSplit as TrafficSplit  # noqa: PLC0414  # a released name
+from gitops_rollout.traffic.pools import INFERENCE_GROUP, Pool, TrafficSplit, owner_labels, pool_metadata
 
 IDLE_PATH = "/gitops-rollout-idle"
 """The start of an idle route's only path, which no engine serves.

@@ -6,7 +6,7 @@ from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.kinds.observation.endpoint import Endpoint
 from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
-from gitops_rollout.traffic.neighbours import backend_selector as backend_selector  # noqa: PLC0414  # a released name
+from gitops_rollout.traffic.neighbours import backend_selector
 from gitops_rollout.traffic.route_input import RouteInput
 
 

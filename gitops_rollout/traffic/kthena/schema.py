@@ -9,7 +9,7 @@ from functools import partial
 
 from gitops_rollout.api.json_values import Json, Object, at, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.kinds.values import drop_nulls
+from gitops_rollout.kinds.values import drop_nulls, problem
 from gitops_rollout.semantics.go_regexp import go_regexp_error
 from gitops_rollout.traffic.gateway_api.schema.nodes import (
     INT32,
@@ -20,7 +20,6 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
     StringFormat,
     Table,
     Text,
-    problem,
 )
 from gitops_rollout.traffic.kthena.objects import MAX_WEIGHT, rules_of, server_name, targets_of
 

@@ -3,14 +3,13 @@
 from collections.abc import Iterator
 
 from gitops_rollout.api.gateway_profiles import GatewayProfile
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.policy.gateway import Backend, Gateway, Picker
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.observation.pod_labels import ANY_VALUE, PodLabels
 from gitops_rollout.traffic.neighbours import Neighbours
-from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
 from gitops_rollout.traffic.pickers.render import POOL_LABEL
-from gitops_rollout.traffic.pickers.template import find_services, pod_labels
+from gitops_rollout.traffic.pickers.template import pod_labels
 from gitops_rollout.traffic.route_input import RouteInput
 
 POOL_UNSERVABLE = "POOL_UNSERVABLE"
@@ -74,23 +73,3 @@ def _peer_selectors(policy: Object) -> Iterator[Object]:
     for direction, field in (("ingress", "from"), ("egress", "to")):
         for rule in sequence(at(policy, "spec", direction)):
             yield from (mapping(at(peer, "podSelector")) for peer in sequence(at(rule, field)))
-
-
-def describe_lost_references(deployment: Object, neighbours: Neighbours) -> Iterator[str]:
-    """Describe each object that configures the user's pool or its picker's Service by name.
-
-    Only programs written for earlier releases call this. `passthrough/attachments` covers those objects.
-    """
-    originals = {("Service", name) for name in find_services(deployment, neighbours)}
-    originals.add((Backend.POOL.value, read_pool_name(deployment)))
-    kinds = [kind for kind in neighbours.loaders if kind.startswith("Inference") or kind.endswith("Policy")]
-    for kind in sorted(kinds):
-        for name, value in neighbours.of_kind(kind):
-            spec = mapping(value.get("spec"))
-            for reference in (spec.get("poolRef"), spec.get("targetRef"), *sequence(spec.get("targetRefs"))):
-                target = text(at(reference, "kind")) or Backend.POOL.value, text(at(reference, "name"))
-                if target in originals:
-                    yield (
-                        f"{kind} {name} names {' '.join(target)}, so it does not apply to the copy of each "
-                        "revision. Move its settings to the Gateway or to the picker's configuration"
-                    )

@@ -8,8 +8,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge_policy
-from gitops_rollout.api.policy.parsing import PolicyFields, RevisionRollout, RolloutPolicy, StepFields
-from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion, GateMode, Proof, Step
+from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy
+from gitops_rollout.api.policy.policy import (
+    BUILT_IN_POLICY,
+    Deletion,
+    GateMode,
+    PolicyFields,
+    Proof,
+    Step,
+    StepFields,
+)
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.weakening import find_weakenings
 from gitops_rollout.api.workload import WorkloadKey

@@ -6,12 +6,8 @@ import pytest
 
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
-from gitops_rollout.api.policy.parsing import (
-    PolicyFields,
-    read_policy,
-    read_rollout,
-)
-from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, Proof, Timeouts
+from gitops_rollout.api.policy.parsing import read_policy, read_rollout
+from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, PolicyFields, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity, Contract, ReleaseGroup, Strategy
 from tests.api.policy.documents import KINDS, document, merged
 

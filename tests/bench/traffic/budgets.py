@@ -91,7 +91,7 @@ class BudgetRollout(Rollout):
                 check["max"] = round(_HEADROOM * self.old.p95(check["preset"]), 3)
         replicas = self.service.replicas
         surge = yaml.safe_load(capacity)["maxSurge"]
-        steps = [_fit_step(step, {"": replicas}, surge).to_json() for step in weighted_steps(replicas)]
+        steps = [_fit_step(step, {"": replicas}, surge).to_json() for step in weighted_steps()]
         policy = yaml.safe_load(source.attachments["policy.yaml"])
         policy["spec"] |= {"steps": steps, "soak": "Auto", "checks": checks}
         return replace(source, attachments={"policy.yaml": json.dumps(policy).encode()}, states={})

@@ -21,9 +21,9 @@ from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
 from gitops_rollout.onboarding.proposal.checks import Checks
 from gitops_rollout.onboarding.proposal.probe import STRICT_PROBE_CHECK
 from gitops_rollout.onboarding.proposal.steps import weighted_steps
-from gitops_rollout.probe.judge import Pair, run_probe
+from gitops_rollout.probe.judge import run_probe
 from gitops_rollout.probe.load_requests import run_load
-from gitops_rollout.probe.replies import Ending, Reply
+from gitops_rollout.probe.replies import Ending, Pair, Reply
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.metric_window import Soak
 from tests.bench.checks import SUBJECT
@@ -171,7 +171,7 @@ class Rollout:
         checks = [check_from_model(CheckModel.model_validate(check)) for check in proposed]
         self._serve(BEFORE if self.service.per_minute is None else GIVE_UP_SECONDS)
         self.began = self.now
-        for step in weighted_steps(self.service.replicas):
+        for step in weighted_steps():
             self._grow(step.replicas(self.service.replicas))
             if has_probe and (probed := self._probe()).answer is Answer.NO:
                 outcome = Outcome(probed.answer, step.name, 0, (f"probe: {probed.description}",))

@@ -7,7 +7,7 @@ from functools import lru_cache
 from itertools import accumulate
 from math import inf
 
-from gitops_rollout.analysis.preset_queries import Counts
+from gitops_rollout.analysis.counts import Counts
 from gitops_rollout.ports import Series
 
 SCRAPE = 15

@@ -14,7 +14,7 @@ from tests.cli.support.additional_kind import CHAT, leader_worker_set
 from tests.forge.support import team as forge_team
 from tests.forge.support.fake_testbeds import on_github
 from tests.kinds.leader_worker_set import LEADER_WORKER_SET, NAME
-from tests.kinds.registration import load_released_kind, registered
+from tests.kinds.registration import registered
 from tests.reconcile.support.specs import config, policy
 from tests.reconcile.support.world import NOON, codes
 from tests.upgrade.recordings import create_stage
@@ -24,13 +24,9 @@ pytestmark = pytest.mark.slow
 FILE = "capacity/leaderworkerset.yaml"
 
 
-@pytest.fixture(params=["example", "released", "released-without-bases"])
-def kind(request):
-    """The example, and the same kind as it was written for earlier releases."""
-    kind = (
-        LEADER_WORKER_SET if request.param == "example" else load_released_kind(request.param == "released")
-    )
-    with registered(kind):
+@pytest.fixture
+def kind():
+    with registered(LEADER_WORKER_SET):
         yield
 
 

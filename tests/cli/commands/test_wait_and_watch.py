@@ -6,7 +6,7 @@ from itertools import islice
 import pytest
 
 from gitops_rollout.cli.commands import status
-from gitops_rollout.cli.selection import SelectedPipeline
+from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.report.pass_report import Report
 from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import serving

@@ -35,7 +35,6 @@ NOT_CODES = {
     *("SGLANG_HICACHE_MOONCAKE_CONFIG_PATH", "SGLANG_HICACHE_FILE_BACKEND_STORAGE_DIR"),
 }  # fmt: skip
 WITHOUT_CODES = (
-    "compat/",
     "git/",
     "net/",
     "forge/providers/",

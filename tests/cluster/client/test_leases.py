@@ -72,7 +72,7 @@ class FailingLeases:
     def __init__(self) -> None:
         self.others = {"other": "1"}
 
-    def renew(self, group: str, lasts: int) -> None:
+    def renew(self, group: str, lasts: int, failing=()) -> None:
         if not self.others:
             raise ClusterUnavailable("away")
 

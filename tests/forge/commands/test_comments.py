@@ -15,11 +15,14 @@ from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.comments import (
     Reply,
     ReplyResult,
-    executable_commands,
     format_replies,
     read_replies,
     unanswered_commands,
 )
+
+
+def executable_commands(comments):
+    return tuple(command for command in unanswered_commands(comments) if not command.invalid_reason)
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.calendar import Freeze, Window
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy
@@ -212,7 +213,7 @@ class HeldStage(FrozenStage):
     def plan_input(self, command: Command | None = None) -> PlanInput:
         inputs = super().plan_input(command)
         awaited = "staging" if self.freezes else ""
-        return replace(inputs, desired=replace(inputs.desired, awaited_environment=awaited))
+        return inputs.with_holds(Hold(HoldKind.ENVIRONMENT, awaited)) if awaited else inputs
 
     def finish(self, until: str = "") -> HeldStage:
         """Merge the gates before `until`, or all. None may have to wait."""

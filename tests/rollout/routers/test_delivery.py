@@ -14,7 +14,6 @@ from gitops_rollout.api.json_values import mapping
 from gitops_rollout.output.render.workload import render_router_policy
 from gitops_rollout.rollout.routers import router_policy
 from gitops_rollout.rollout.routers.delivery import (
-    ROUTER_POLICY_PATH,
     RouterAnswer,
     check_acknowledged,
     highest_reported_version,
@@ -24,7 +23,13 @@ from gitops_rollout.rollout.routers.delivery import (
 from gitops_rollout.rollout.state.facts import Answer
 from gitops_rollout.rollout.state.model import Fence, RolloutFile, State
 from gitops_rollout.rollout.state.rollout_file import NAME, render_fenced_folder
-from gitops_rollout.rollout.state.router_bindings import Binding, Bindings, RouterPolicy, router_policy_digest
+from gitops_rollout.rollout.state.router_bindings import (
+    ROUTER_POLICY_PATH,
+    Binding,
+    Bindings,
+    RouterPolicy,
+    router_policy_digest,
+)
 from tests.drawn import drawn
 from tests.rollout.support.graphs import KEY
 from tests.rollout.support.managed_routers import Router, attached

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, expect
 
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.history.output_history import OutputHistory
 from gitops_rollout.report.pass_report import Report, WorkloadReport
@@ -91,7 +92,7 @@ def test_live_update_keeps_the_keyboard_focus(browser: Page, page: DashboardServ
 def test_the_page_follows_the_service_without_a_reload(browser: Page, page: DashboardServer) -> None:
     browser.goto(page.url)
     expect(browser.get_by_role("status")).to_have_text("Live")
-    page.board.record_error("other", "nobody answers [RemoteUnavailable]")
+    page.board.record_error("other", Problem(code="RemoteUnavailable", message="nobody answers"))
     browser.get_by_role("alert").get_by_role("link", name="RemoteUnavailable").click()
     expect(browser.get_by_role("heading", name="What to do")).to_be_visible()
 

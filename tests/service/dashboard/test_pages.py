@@ -133,7 +133,7 @@ def test_event_stream_announces_a_change(page: DashboardServer) -> None:
     connection.request("GET", "/events")
     answer = connection.getresponse()
     assert answer.readline().startswith(b"retry:")
-    page.board.record_error("default", "the network is away")
+    page.board.record_error("default", Problem(code="Unexpected", message="the network is away"))
     lines = iter(answer.readline, b"event: changed\n")
     assert b'data: [""]\n' not in lines
     assert answer.readline() == b'data: [""]\n'

@@ -7,6 +7,7 @@ import pytest
 import requests
 from playwright.sync_api import expect
 
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Secret
 from gitops_rollout.errors import BadSettings
 from tests.cli.shell import start_process
@@ -77,7 +78,9 @@ def test_every_page_needs_one_of_the_tokens(service):
 
 
 def test_probes_webhooks_and_the_metrics_port_need_no_token_and_reveal_no_message(service):
-    service.passes.board.record_error("test", "git.internal refuses us [CredentialsRefused]")
+    service.passes.board.record_error(
+        "test", Problem(code="CredentialsRefused", message="git.internal refuses us")
+    )
     port = service.url("metrics are at")
     for url in (service.url(), port):
         answers = [requests.get(url + path, timeout=30) for path in ("/livez", "/readyz")]
@@ -94,7 +97,7 @@ def test_probes_webhooks_and_the_metrics_port_need_no_token_and_reveal_no_messag
 def test_a_removed_token_stops_working_even_for_an_open_event_stream(service, tokens):
     with service.get("/events", stream=True, **bearer("first-token")) as events:
         tokens.write_text("second:token\n")
-        service.passes.board.record_error("test", "away")
+        service.passes.board.record_error("test", Problem(code="Unexpected", message="away"))
         assert "changed" not in events.text
     assert statuses(service, **bearer("first-token")) == {401}
     assert statuses(service, **bearer("second:token")) == {200}
@@ -143,5 +146,5 @@ def test_a_browser_with_the_token_follows_changes(service, browser):
     page = context.new_page()
     page.goto(service.url())
     expect(page.get_by_role("status")).to_have_text("Live")
-    service.passes.board.record_error("test", "nobody answers [RemoteUnavailable]")
+    service.passes.board.record_error("test", Problem(code="RemoteUnavailable", message="nobody answers"))
     expect(page.get_by_role("alert")).to_contain_text("nobody answers")

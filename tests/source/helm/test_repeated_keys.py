@@ -3,7 +3,8 @@
 import pytest
 
 from gitops_rollout.documents.load import Limits
-from gitops_rollout.source.helm.objects import NotRendered, parse_output
+from gitops_rollout.source.helm.objects import parse_output
+from gitops_rollout.source.helm.release import NotRendered
 
 
 def parse(first, second):

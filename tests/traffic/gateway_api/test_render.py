@@ -10,8 +10,9 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.traffic.gateway_api.lint import lint_route
 from gitops_rollout.traffic.gateway_api.precedence import Request, route_request
-from gitops_rollout.traffic.gateway_api.render import TrafficSplit, render_reference_grants, render_route
+from gitops_rollout.traffic.gateway_api.render import render_reference_grants, render_route
 from gitops_rollout.traffic.gateway_api.schema.referencegrant import grant_problems
+from gitops_rollout.traffic.pools import TrafficSplit
 from tests.drawn import drawn
 from tests.traffic.route_specs import KEY, document, http_route, is_valid_and_defaulted, resolved_gateway
 from tests.traffic.route_strategies import CANDIDATE, STABLE, gateways, matching_request, traffic_split

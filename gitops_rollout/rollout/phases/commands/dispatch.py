@@ -148,7 +148,7 @@ def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
     )
 
 
-def can_abort(inputs: PlanInput, builder: PlanBuilder) -> bool:  # noqa: ARG001  # a released argument
+def can_abort(builder: PlanBuilder) -> bool:
     """Return whether an abort has a rollout to stop, or finds it stopped already."""
     state = builder.state
     # `rejected.why` is otherwise "aborted" or "failed". Only a decline starts no rollback.
@@ -208,7 +208,7 @@ def _import_history(inputs: PlanInput, builder: PlanBuilder, command: Command) -
 
 
 def _why_not_abort(inputs: PlanInput, builder: PlanBuilder, _command: Command) -> str:
-    if can_abort(inputs, builder):
+    if can_abort(builder):
         return ""
     previous_stable = next(iter(builder.state.stables), "")
     rollback_hint = (

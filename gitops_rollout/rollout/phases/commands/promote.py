@@ -19,12 +19,12 @@ from gitops_rollout.rollout.phases.output_branch.merges import take_gate
 from gitops_rollout.rollout.phases.source_spec import succession
 from gitops_rollout.rollout.phases.unattended import decide_unattended
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, Promotion
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.external_checks import bypassed_checks
 from gitops_rollout.rollout.state.gate import COMPLETE, Gate
 from gitops_rollout.rollout.state.inputs import Command, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.rollout.state.metric_window import needed_soak_seconds
-from gitops_rollout.rollout.state.model import Promotion
 from gitops_rollout.rollout.state.timestamps import format_timestamp, soak_ends_at
 from gitops_rollout.rollout.strategies.live_ordinals import count_renumbered, hold_for_gaps
 from gitops_rollout.rollout.strategies.registry import strategy_of
@@ -113,7 +113,7 @@ def _step_names(inputs: PlanInput, builder: PlanBuilder) -> list[str]:
 
 def _find_target(inputs: PlanInput, builder: PlanBuilder, gate: Gate, command: Command) -> str:
     """Return the step that the command names, or `complete`."""
-    target, state = command.step.removesuffix(gates.TRAFFIC_SUFFIX), builder.state
+    target, state = command.step.removesuffix(TRAFFIC_SUFFIX), builder.state
     # At the last step, only its soak is left to skip. Repeating the command that led there must not do that.
     promoted = builder.approvals.promotion
     is_repeated = promoted is not None and promoted.step == target
@@ -150,7 +150,7 @@ def _describe_soak(inputs: PlanInput, builder: PlanBuilder, gate: Gate, target: 
     if step is None or (target == step.name and not required):
         return ""
     length = max(required, needed_soak_seconds(state, step))
-    awaits_traffic = gate.step == f"{step.name}{gates.TRAFFIC_SUFFIX}" and not required
+    awaits_traffic = gate.step == f"{step.name}{TRAFFIC_SUFFIX}" and not required
     soak_end = None if awaits_traffic else soak_ends_at(state, length)
     if (observed or awaits_traffic) and length and soak_end is None:
         return f"the soak of step {step.name} {'is paused' if state.since.paused else 'has not begun'}"

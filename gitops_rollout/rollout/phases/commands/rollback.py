@@ -97,7 +97,7 @@ def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> s
     )
 
 
-def find_target(builder: PlanBuilder, name: str, inputs: PlanInput | None = None) -> Revision | None:  # noqa: ARG001
+def find_target(builder: PlanBuilder, name: str) -> Revision | None:
     """Find the revision that the user names; without a name, the one before the newest that has pods."""
     if name.strip():
         return builder.history.find_named(name)
@@ -227,7 +227,7 @@ def _may_take_now(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> 
     return (
         starts_pods
         and not inputs.desired.route_obstructed
-        and not timing.awaited_fix(inputs, builder, gate)
+        and timing.find_awaited_fix(inputs, builder, gate) is None
         and not strategy_of(inputs.kind).withheld(inputs.observation, builder.state, gate)
         and gates.advances_former_stable(inputs.kind, builder.state, gate)
     )

@@ -41,7 +41,7 @@ def apply_router_change(inputs: PlanInput, builder: PlanBuilder, change: str) ->
         builder,
         router_policy.bindings_after_change(inputs.kind, builder.history, builder.state, change),
     )
-    if change in (gates.UNBIND, gates.RESTORE) and is_drain_overdue(inputs, builder):
+    if change in (gates.UNBIND, gates.RESTORE) and draining.is_overdue(inputs, builder):
         # Restart the wait, so that the routers get one timeout to accept the new policy.
         return draining.start_wait(inputs, builder)
     return builder
@@ -68,14 +68,9 @@ def reissue_if_overtaken(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
     return _with_next_policy(inputs, builder, bindings).note("POLICY_OVERTAKEN", message)
 
 
-def is_drain_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the deadline of the current drain or rollback wait has passed."""
-    return draining.is_overdue(inputs, builder)
-
-
 def is_unbind_forced(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
     """Return whether the candidate's binding is removed without proof, because the deadline has passed."""
-    return gate is not None and gate.step == gates.UNBIND and is_drain_overdue(inputs, builder)
+    return gate is not None and gate.step == gates.UNBIND and draining.is_overdue(inputs, builder)
 
 
 def is_restore_early(inputs: PlanInput, builder: PlanBuilder, change: str | None) -> bool:
@@ -99,7 +94,7 @@ def apply_safe_router_change(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
     if (
         change == gates.UNBIND
         and inputs.observation.missing(required)
-        and not is_drain_overdue(inputs, builder)
+        and not draining.is_overdue(inputs, builder)
     ):
         return builder
     return (

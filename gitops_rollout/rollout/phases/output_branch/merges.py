@@ -23,10 +23,11 @@ from gitops_rollout.rollout.phases.promotion import is_rollout_gate
 from gitops_rollout.rollout.phases.source_spec import replica_ownership, succession
 from gitops_rollout.rollout.state import gate as gates
 from gitops_rollout.rollout.state import live_groups, rollout_file
+from gitops_rollout.rollout.state.approvals import Approval
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
 from gitops_rollout.rollout.state.inputs import PlanInput, PublishedPlanInput, PublishedState
-from gitops_rollout.rollout.state.model import Approval, State, Withdraw
+from gitops_rollout.rollout.state.model import State, Withdraw
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_router_change, manages_routers
 from gitops_rollout.rollout.state.timestamps import format_timestamp

@@ -17,9 +17,9 @@ from dataclasses import replace
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.rollout.allocation.publish import publish_split, publish_traffic
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX, Approval
 from gitops_rollout.rollout.state.builder import PlanBuilder
 from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.model import Approval
 from gitops_rollout.rollout.state.partition_math import lowest_partition
 from gitops_rollout.rollout.state.router_state import is_stable_unbound
 from gitops_rollout.rollout.strategies.bounds import replica_bounds
@@ -52,10 +52,10 @@ def _approval_position(kind: Kind, builder: PlanBuilder, approval: Approval) -> 
         return names.index(str(approval.allows["step"])), 2, 0
     if approval.step == gates.DRAINED and names:
         return len(names), 0, 0
-    name = approval.step.removesuffix(gates.TRAFFIC_SUFFIX)
+    name = approval.step.removesuffix(TRAFFIC_SUFFIX)
     if name not in names:
         return None
-    return names.index(name), int(approval.step.endswith(gates.TRAFFIC_SUFFIX)), _approved_weight(approval)
+    return names.index(name), int(approval.step.endswith(TRAFFIC_SUFFIX)), _approved_weight(approval)
 
 
 def _approved_weight(approval: Approval) -> int:
@@ -70,7 +70,7 @@ def fall_back_to_approval(inputs: PlanInput, builder: PlanBuilder, approval: App
     """
     bounds = replica_bounds(inputs.kind, builder.history, builder.state)
     target = bounds.initial_partition()
-    step = approval.step.removesuffix(gates.TRAFFIC_SUFFIX) if approval is not None else None
+    step = approval.step.removesuffix(TRAFFIC_SUFFIX) if approval is not None else None
     if step is not None:
         target = gates.step_partitions(inputs.kind, builder.state, bounds).get(step, bounds.clamp(target))
     current = builder.state.partition or target
@@ -123,7 +123,7 @@ def _lower_traffic_to_approval(
     if is_stable_unbound(builder.state):
         return draining.wait_for_stable_binding(inputs, builder)
     header, weight = False, 0
-    if approval is not None and approval.step.endswith(gates.TRAFFIC_SUFFIX):
+    if approval is not None and approval.step.endswith(TRAFFIC_SUFFIX):
         header, weight = approval.allows.get("header") is True, _approved_weight(approval)
     elif approval is not None:
         steps = gates.rollout_steps(inputs.kind, builder.state)

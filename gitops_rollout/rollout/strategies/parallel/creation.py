@@ -158,13 +158,13 @@ def note_routers_only(
     return ()
 
 
-def parallel_impact(  # noqa: PLR0913, PLR0917  # the first five are released
+def parallel_impact(  # noqa: PLR0913, PLR0917
     kind: Kind,
     old: Spec,
     new: Spec,
     impact: Impact,
     router_only_components: Collection[str],
-    policy: Policy | None = None,
+    policy: Policy | None,
 ) -> Impact:
     """Rewrite a change's impact for the parallel strategy, which adds pods instead of restarting them.
 

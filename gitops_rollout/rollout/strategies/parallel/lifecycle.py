@@ -29,6 +29,7 @@ from gitops_rollout.rollout.allocation.publish import (
     with_confirmed_split,
 )
 from gitops_rollout.rollout.state import gate as gates
+from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.rollout.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import Graph, Published, State
@@ -86,7 +87,7 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return builder
     steps = gates.rollout_steps(inputs.kind, state)
     names = [step.name for step in steps]
-    approved = builder.approved.step.removesuffix(gates.TRAFFIC_SUFFIX) if builder.approved else None
+    approved = builder.approved.step.removesuffix(TRAFFIC_SUFFIX) if builder.approved else None
     approved_indexes = [names.index(name) for name in (state.published.step, approved) if name in names]
     # `drained` gives no size to shrink to. If it ended the candidate's drain, the published step may.
     shrank_stable = builder.approved is not None and "stable" in builder.approved.allows

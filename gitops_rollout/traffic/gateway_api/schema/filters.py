@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
     NAMESPACE,
     PORT,
@@ -29,7 +30,6 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
     Text,
     find_duplicates,
     is_integer,
-    problem,
     repeated_texts,
 )
 

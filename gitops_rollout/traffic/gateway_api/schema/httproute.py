@@ -14,6 +14,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
     GROUP,
     HOST,
@@ -35,7 +36,6 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
     StringFormat,
     Text,
     find_duplicates,
-    problem,
 )
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import (
     LABEL_KEY,
     LABEL_VALUE,
@@ -24,7 +25,6 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
     Table,
     find_duplicates,
     is_integer,
-    problem,
 )
 
 POOL_GROUP = "inference.networking.k8s.io"

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import problem
 from gitops_rollout.traffic.gateway_api.schema.field_types import TOKEN
 from gitops_rollout.traffic.gateway_api.schema.nodes import (
     Choice,
@@ -16,7 +17,6 @@ from gitops_rollout.traffic.gateway_api.schema.nodes import (
     Items,
     Text,
     find_duplicates,
-    problem,
     quote_value,
 )
 

@@ -14,6 +14,7 @@ from typing import Protocol, TypeGuard
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.kinds.values import problem
 
 INT32 = 2**31 - 1
 
@@ -32,11 +33,6 @@ class SchemaNode(Protocol):
     def problems(self, value: Json) -> Iterator[Problem]:
         """Yield every problem of the value."""
         ...
-
-
-def problem(path: str, code: str, message: str) -> Problem:
-    """Build a problem. The file and document are added later."""
-    return Problem(path=path, code=code, message=message)
 
 
 def quote_value(value: str) -> str:

@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.gates.text.context import GateContext
 from gitops_rollout.gates.text.message_layout import render_gate_message
 from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.output.commit_message import describe_transition
+from gitops_rollout.output.commit_message import summarize_transition
 from gitops_rollout.reconcile.rendered_plan import offered_impact, revision_display_names
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_status import status_of
@@ -98,7 +98,8 @@ def test_commit_message_lists_the_partitions() -> None:
     head, after = resting().head(), mid_rollout("1").state
     assert isinstance(head, PublishedState)
     assert (
-        describe_transition(head, after) == f"{after.candidate} at partition Decode 3, Frontend 1, Prefill 3"
+        summarize_transition(head, after).stored
+        == f"{after.candidate} at partition Decode 3, Frontend 1, Prefill 3"
     )
 
 

@@ -1,1 +1,0 @@
-"""Imports that were written against earlier releases."""
