@@ -13,8 +13,8 @@ checks (presets), and `custom_check` the queries that users write.
 - Latency: `work` and `equal_work` allow for unequal load and caches, and `sizing_load` for load that the
   rollout causes. `token_time` handles engines without a histogram.
 - Too few requests: `low_traffic` judges a small sample, and `starvation` times out an undecided check.
-- `soak: Auto`: `early_pass` passes early, and `pooled_errors` fails early.
-- Draining: `in_flight_query` and `router_in_flight` count running requests, and `arrivals` new ones.
+- `soak: Auto`: `early_pass` passes early.
+- Draining: `in_flight_query` counts running requests, and `arrivals` new ones.
 - Display: `wording` formats values, and `check_series` measures a check over time for the dashboard.
 
 The presets' metric names are in the `api` package. Only `prometheus_client` does I/O itself; `observer` calls

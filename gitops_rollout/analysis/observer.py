@@ -31,10 +31,10 @@ from gitops_rollout.analysis.in_flight_query import (
     in_flight_selectors,
 )
 from gitops_rollout.analysis.preset_check import SHORT_WINDOW
-from gitops_rollout.analysis.router_in_flight import check_router_idle, router_in_flight_selector
 from gitops_rollout.analysis.series_origin import Doubt, OwnPods, find_doubt, keep_proven, read_targets
 from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.analysis.stored_labels import prefer_labels
+from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
@@ -66,6 +66,7 @@ _ENDED_AFTER = 60
 _NO_PROMETHEUS_MESSAGE = (
     "checks cannot run, so the rollout waits: name a Prometheus under `metrics` in the settings"
 )
+_GAUGE = "kthena_router_active_upstream_requests"
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,12 +244,12 @@ class MetricsObserver:
                 self._record_failure(f"its drain is not measured, because {doubt}", inputs.key)
             return Finding(Answer.UNKNOWN, str(doubt)), None
         router_gauges = read(
-            router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
+            _router_in_flight_selector(subject.namespace, state, subject.revision, since, now)
         )
         engines_idle = check_requests_finished(engine_gauges, replicas, since)
         # Busy engines count in any case, because they also see requests that bypass the route.
         uses_router = bool(router_gauges) and engines_idle.answer is not Answer.NO
-        idle = check_router_idle(router_gauges, since) if uses_router else engines_idle
+        idle = _check_router_idle(router_gauges, since) if uses_router else engines_idle
         count = count_in_flight(router_gauges if uses_router else engine_gauges)
 
         window = f"[{2 * lookback}s]"
@@ -423,3 +424,29 @@ def _with_findings(inputs: PlanInput, findings: Mapping[Fact, Finding]) -> PlanI
         observation, answers={**observation.answers, **answers}, findings={**observation.findings, **findings}
     )
     return replace(inputs, observation=observation)
+
+
+# Count a draining revision's requests by the gauge that Kthena's router keeps for each ModelServer. It
+# includes a response that is still being streamed. A router exports the gauge from its first request to the
+# ModelServer.
+
+
+def _router_in_flight_selector(
+    namespace: str, state: State, revision: str, since: datetime, now: datetime
+) -> str:
+    """Build the range selector for the requests to a revision's ModelServers; empty if it has none."""
+    pools = (*state.routed.pools, *state.routed.retiring) if state.routed is not None else ()
+    names = [f"{namespace}/{pool.name}" for pool in pools if pool.revision == revision and pool.server]
+    window = format_duration(max(1, int((now - since).total_seconds())))
+    return f'{_GAUGE}{{model_server=~"{"|".join(names)}"}}[{window}]' if names else ""
+
+
+def _check_router_idle(result: Sequence[Series], since: datetime) -> Finding:
+    """Check that no router reports a request in flight, in two scrapes after `since`."""
+    finding = check_requests_finished(result, 1, since)
+    descriptions = {
+        Answer.YES: "Kthena's router has no request in flight to it",
+        Answer.NO: f"Kthena's router has {count_in_flight(result) or 0:g} requests in flight to it",
+        Answer.UNKNOWN: "Kthena's router has not yet reported twice that no request is in flight to it",
+    }
+    return replace(finding, description=descriptions[finding.answer])

@@ -1,9 +1,8 @@
 """The command line: parse the arguments, run a command, print the result, and set the exit code.
 
-Start at `registry`, which lists every command and imports it only when it runs; `app` is the root Typer
-application. The commands are in `commands`, their shared output code is in `printing`, and the checks of
-`doctor` are in `doctor`. `init` and `install` have the parts of those commands, and
-`help_page` lays out `--help`.
+Start at `app`, the root Typer application, which lists every command and imports it only when it runs. The
+commands are in `commands`, their shared output code is in `printing`, and the checks of `doctor` are in
+`doctor`. `init` and `install` have the parts of those commands, and `help_page` lays out `--help`.
 
 `options` and `exit_codes` are shared by all commands. `selection` turns options into a `SelectedPipeline` or
 `SelectedWorkload` (see `selected`), with help from `pipeline_search` and `user_token`; `workload_lookup`
@@ -15,6 +14,6 @@ chooses. `working_tree` supplies uncommitted files, and `schema_options` reads `
 A command that changes a rollout goes through `command_runner` to `delivery`, which publishes it with a local
 pass or sends it to the service as a pull request comment. `approval` merges gates, and `fallback_cache` lets
 these commands run while the service holds the cache. `source_commit` commits in the user's checkout, as
-`retiring` does after a hand-over. `installed_accounts` finds what is left after leaving. `emergency_stop`
-aborts without Git. Nearly all modules do I/O.
+`retiring` does after a hand-over. `installed_accounts` finds what is left after leaving. Nearly all modules
+do I/O.
 """

@@ -24,11 +24,11 @@ from functools import cached_property
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.emergency_stop import stop_without_git
 from gitops_rollout.cli.fallback_cache import FallbackCache
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.errors import (
     BranchProtected,
+    CloneBusy,
     CloneDamaged,
     CredentialsRefused,
     ForgeRefused,
@@ -145,7 +145,7 @@ class Delivery:
                 self.cache.run(lambda runner: runner.check_output())
             return self._publish_or_send(command)
         except (*OUTPUT_ERRORS, *FORGE_ERRORS) as error:
-            if stopped := stop_without_git(self.cache, key, command, error):
+            if stopped := _stop_without_git(self.cache, key, command, error):
                 return CommandOutcome([stopped[0]], stopped[1])
             if self.pipeline.uses_cluster:
                 error.add_note(
@@ -341,3 +341,30 @@ def _without_gates(report: Report) -> Report:
     """`BranchOnly` pushed no gate branches, so do not report any as opened."""
     unopened = tuple(replace(workload, gate_branch="") for workload in report.workloads)
     return replace(report, workloads=unopened, gate_branch_updates=0)
+
+
+def _stop_without_git(
+    cache: FallbackCache, key: WorkloadKey, command: Command, error: RolloutError
+) -> tuple[CommandResult, Report] | None:
+    """Make an emergency stop, or report its commands. Return None if this machine can do neither."""
+    report = None
+    if cache.pipeline.uses_cluster:
+        with suppress(CloneBusy, CloneDamaged, Refused):
+            report = cache.run(lambda runner: runner.watched_status(error, datetime.now(UTC), {key: command}))
+    due = report.workloads[0].due if report else None
+    if report is None or due is None:
+        return None
+    name = workload_ref(key)
+    is_stopped = due.is_applied and not due.weight
+    if is_stopped:
+        message = f"Stopped {name} in the cluster. The first pass that can push records the abort"
+    elif due.is_applied:
+        message = (
+            f"The abort of {name} has begun in the cluster, but the candidate still has {due.weight}% of the "
+            "traffic. Run this command again when stable has grown, or add --force"
+        )
+    elif due.steps:
+        message = f"{name} is not aborted, because Git is unavailable. Run the commands below, in their order"
+    else:
+        message = f"{name} is not aborted, because Git is unavailable. {due.advice}"
+    return CommandResult(is_stopped, message, key=key), report

@@ -7,6 +7,7 @@ expanded, and errors have line numbers.
 
 import re
 from base64 import b64decode
+from bisect import bisect_right
 from collections.abc import Iterator
 from dataclasses import InitVar, dataclass
 
@@ -15,7 +16,6 @@ import yaml
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.settings import ReadingLimits
 from gitops_rollout.documents import scalars
-from gitops_rollout.documents.boundaries import DocumentBoundaries
 from gitops_rollout.documents.composers import QUOTED, Composer, TooManyNodes, choose_composer
 from gitops_rollout.documents.load_errors import Unreadable, encoding_error, syntax_error, template_error_or
 
@@ -39,6 +39,10 @@ _TYPES_BY_TAG: dict[str, tuple[type, ...]] = {
 }
 # A lone `!` tag forces a scalar to be a string. The composer hides that tag, so look for it in the text.
 _LONE_TAG = re.compile(r"(?:^|[\s\[{,])!(?=[\s,\]}]|$)")
+# A marker at the start of a line ends a document even inside a scalar, so finding it needs no parser.
+_MARKER = re.compile("(?:\\A|(?<=[\n\r\x85\u2028\u2029]))(?:---|\\.\\.\\.)(?=[ \t\n\r\x85\u2028\u2029]|\\Z)")
+"""Matches `---` or `...` alone at the start of a line."""
+_REST_OF_MARKER = re.compile("[ \t]*(?:#[^\n\r]*)?(?:\r\n|[\n\r\x85\u2028\u2029]|\\Z)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +127,7 @@ def load(  # noqa: PLR0913
         raise encoding_error(error) from None
     reader = _YamlReader(text, limits, version_keys, allows_repeats, text_words, respells_times)
     values = [(reader.document, node.start_mark, value) for node, value in reader.documents()]
-    boundaries = DocumentBoundaries(text)  # only now: the reader has limited the number of documents
+    boundaries = _DocumentBoundaries(text)  # only now: the reader has limited the number of documents
     return tuple(
         Document(
             index,
@@ -342,3 +346,23 @@ def iter_strings(value: Json) -> Iterator[str]:
         yield from value
         for item in value.values():
             yield from iter_strings(item)
+
+
+class _DocumentBoundaries:
+    """The start and end positions of the documents in a text."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        markers = list(_MARKER.finditer(text)) if "---" in text or "..." in text else []
+        self._starts = [0, *(self._skip_marker_line(marker.end()) for marker in markers)]
+        self._ends = [*(marker.start() for marker in markers), len(text)]
+
+    def _skip_marker_line(self, position: int) -> int:
+        """Skip the rest of a separator line, unless the document begins on it."""
+        rest = _REST_OF_MARKER.match(self._text, position)
+        return rest.end() if rest else position
+
+    def document_at(self, position: int) -> bytes:
+        """Return the bytes of the document that contains `position`."""
+        part = bisect_right(self._starts, position) - 1
+        return self._text[self._starts[part] : self._ends[part]].encode()

@@ -8,8 +8,8 @@ Nothing here writes a file.
 - Charts: `releases` judges them, and `remote_charts` finds the model servers in remote ones.
 - Live systems: `live_cluster` reads the cluster, and `live_metrics` asks Prometheus. `shared_prometheus`
   tells the clusters in it apart.
-- The files: `policies` chooses each workload's policy, and `overlay` lets files be validated before they
-  exist. `extend_settings` adds to existing settings, and `deploy` generates the installation.
+- The files: `policies` chooses each workload's policy. `extend_settings` adds to existing settings, and
+  `deploy` generates the installation.
 - Warnings: `left_out` finds the workloads that remain, and `source_warnings` the values that would not reach
   the cluster as expected.
 

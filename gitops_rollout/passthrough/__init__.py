@@ -4,9 +4,9 @@ Pass-through objects are the ConfigMaps, Services and other manifests beside the
 without a gate, but one that was removed from the source stays published while a workload needs it.
 
 Start with `Dependencies` in `dependencies`. It searches the references that `references` extracts from
-objects and `workload_needs` from revisions. `replacement` tells whether another route or Service takes over.
-`normalization` makes equivalent spellings equal, `deletion_confirmations` resolves the `confirmDeletion`
-setting, and `display_names` formats names. These modules do no I/O.
+objects and `workload_needs` from revisions. `normalization` makes equivalent spellings equal,
+`deletion_confirmations` resolves the `confirmDeletion` setting, and `display_names` formats names. These
+modules do no I/O.
 
 The rest finds out how a rollout and the other objects affect each other:
 

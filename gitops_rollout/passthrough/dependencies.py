@@ -12,21 +12,25 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import chain
+from itertools import chain, product
 
-from gitops_rollout.api.json_values import Object, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
 from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.kinds.values import without
 from gitops_rollout.passthrough.attachments.successors import SuccessorFinder, has_rule
 from gitops_rollout.passthrough.display_names import object_name
+from gitops_rollout.passthrough.normalization import normalize
 from gitops_rollout.passthrough.reference_index import ReferenceIndex
 from gitops_rollout.passthrough.references import Ref, grants_for, read_links, ref
-from gitops_rollout.passthrough.replacement import accepted_requests
 from gitops_rollout.passthrough.sops_secrets import list_entries, mask
 from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.semantics.canonical import canonical_bytes
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.traffic.neighbours import Neighbours
+
+_ALL_PATHS: Object = {"path": {"type": "PathPrefix", "value": "/"}}
 
 
 class _SelectorIndex:
@@ -270,10 +274,46 @@ class _Search:
             request
             for other, reached in self.path.items()
             if other not in leaving and other.kind == key.kind and reached >= self.path[key]
-            for request in accepted_requests(other, objects[other])
+            for request in _accepted_requests(other, objects[other])
         }
-        return accepted_requests(key, objects[key]) <= covered
+        return _accepted_requests(key, objects[key]) <= covered
 
 
 def _ref(key: ObjectKey) -> Ref:
     return ref(key.kind, key.namespace, key.name)
+
+
+def _accepted_requests(key: ObjectKey, manifest: Object) -> frozenset[bytes]:
+    """Return one token for each class of requests that an object accepts.
+
+    A set of objects replaces another object if together they have all of its tokens.
+    """
+    spec = mapping(normalize(manifest).get("spec"))
+    classes = list(_request_classes(key, spec)) or [spec]
+    return frozenset(canonical_bytes([key.kind, entry]) for entry in classes)
+
+
+def _request_classes(key: ObjectKey, spec: Object) -> Iterator[Json]:
+    """Yield the classes of requests that an object accepts, such as each port of a Service."""
+    if key.kind == "Service":
+        exposure = [spec.get("type"), spec.get("clusterIP") == "None"]  # the type, and whether it is headless
+        yield from (
+            [*exposure, at(port, "port"), at(port, "protocol")] for port in sequence(spec.get("ports"))
+        )
+    elif key.kind in ("InferencePool", "ModelServer"):
+        yield key.namespace  # reachable through routes only
+    elif key.kind == "ModelRoute":
+        yield from filter(None, (spec.get("modelName"), *sequence(spec.get("loraAdapters"))))
+    elif key.kind == "Ingress":
+        for rule in sequence(spec.get("rules")):
+            for path in sequence(at(rule, "http", "paths")):
+                yield [spec.get("ingressClassName"), at(rule, "host"), without(mapping(path), ("backend",))]
+        yield from [[spec.get("ingressClassName")]] if "defaultBackend" in spec else []
+    elif "parentRefs" in spec:
+        parents: list[Json] = [
+            [at(parent, "namespace") or key.namespace, at(parent, "name"), at(parent, "sectionName")]
+            for parent in sequence(spec["parentRefs"])
+        ]
+        rules = sequence(spec.get("rules"))
+        matches = [match for rule in rules for match in sequence(at(rule, "matches")) or [_ALL_PATHS]]
+        yield from map(list, product(parents, sequence(spec.get("hostnames")) or [""], matches))

@@ -8,13 +8,15 @@ It is an external check that the service reports itself, so the planner sees onl
   request to both, in their `dialect`. `rate_limit` decides how long to wait, and `stages` names the progress.
 - One response: `replies`, `grading` and `vectors` interpret it, and `markup` finds unparsed tokens in it.
 - Answers: `reading` compares those to the built-in `questions`, and `form_comparison` their `form`.
-  `vector_comparison` does so for the `vector_texts`, and `client_defaults` for a request without options.
+  `vector_comparison` does so for embedders and rerankers, and `client_defaults` for a request without
+  options.
 - Requests as applications send them: `scored_answers` collects the answers to the `scored_prompts`.
-  `changed_answers` judges them by their `distance`, and by any `ignored_input`. `sampling` must still vary.
+  `changed_answers` judges them by their `distance`, and by any input that the model ignores. `sampling` must
+  still vary.
 - Further tests: `client_ports` tries the ports that clients call, `context_length` looks for cut prompts, and
   `extra_models` tests the models that stable has not loaded. `load_requests` is the load test.
-- Limits: `circumstances` and `load_conditions` decide how far a run may go. `engines` and `logprobs_risk`
-  avoid requests that could crash an engine. `accepted_changes` allows the changes that a merge has approved.
+- Limits: `circumstances` decides how far a run may go. `engines` and `logprobs_risk` avoid requests that
+  could crash an engine.
 - Without a spare GPU: `recording` keeps stable's answers before it stops.
 - Outside a rollout: `standalone` probes servers by their URLs. `remedies` has the advice for both uses.
 """

@@ -4,17 +4,33 @@ Fluent but different answers never fail a candidate; a person decides. It fails 
 a part of a request that stable takes, and that is tested even without `compareAnswers`.
 """
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from gitops_rollout.api.policy.probe import AnswerChange, Api
 from gitops_rollout.probe.conversation import Conversation, Judgement, Stopped, is_sound
-from gitops_rollout.probe.distance import Comparison, Group, compare, find_worst_group
-from gitops_rollout.probe.ignored_input import DECLARATIONS, IgnoredInput, list_ignored_input, list_suspicions
+from gitops_rollout.probe.distance import (
+    Comparison,
+    Group,
+    ScoredAnswer,
+    ScoredAnswers,
+    compare,
+    find_worst_group,
+)
 from gitops_rollout.probe.remedies import advise_declaration, advise_setting
 from gitops_rollout.probe.replies import excerpt, quote
 from gitops_rollout.probe.scored_answers import AnswerCollector
-from gitops_rollout.probe.scored_prompts import PROMPTS, Prompt, Shape
+from gitops_rollout.probe.scored_prompts import (
+    LENGTH_PAIRS,
+    PROMPTS,
+    SCRIPT_PROMPT,
+    STOP_PROMPT,
+    STOP_SEQUENCES,
+    Prompt,
+    Shape,
+)
 from gitops_rollout.rollout.state.facts import Answer, Distance, Finding, Sample
 
 _MAX_MODELS = 4
@@ -23,6 +39,19 @@ _MAX_RECORDED_MODELS = 2
 _MAX_SAMPLES = 3
 _USELESS_LIMIT = {False: 0.2, True: 0.8}
 """For probabilities and for texts, the limit under which even another model would pass."""
+_DECLARATIONS = {Shape.TOOL_RESULT: AnswerChange.NO_TOOLS, Shape.STOP: AnswerChange.NO_STOP}
+"""The declarations that allow a candidate to ignore or refuse a shape."""
+_HISTORIES = {
+    Shape.SYSTEM: "the system message",
+    Shape.TURNS: "earlier turns",
+    Shape.TOOL_RESULT: "a tool's result",
+}
+_SAME_GROWTH = 0.65
+_MIN_GROWTH = 20
+_MIN_COUNT = 6
+"""An engine that counts fewer tokens for a prompt leaves out those that it had cached."""
+_MISDECODED = re.compile(r"\ufffd[^\ufffd]|\ufffd{3}|\?{3}|[\xc2-\xf4][\xa1-\xbf]")
+"""The token limit may cut the last character in two. The last choice is UTF-8 that was read as Latin-1."""
 
 
 @dataclass(slots=True)
@@ -49,12 +78,12 @@ class AnswerComparer:
             remedy = remedy if probe.is_standalone else "the next run will not ask for them"
             return Finding(Answer.UNKNOWN, f"{reason}; {remedy}", fails_on_logprobs=True)
         refused = (
-            IgnoredInput(prompt, f"{fault}, {prompt.shape}") for prompt, fault in collector.refused.items()
+            _IgnoredInput(prompt, f"{fault}, {prompt.shape}") for prompt, fault in collector.refused.items()
         )
-        ignored = [*refused, *list_ignored_input(collector.stable, collector.candidate)]
+        ignored = [*refused, *_list_ignored_input(collector.stable, collector.candidate)]
         if not ignored:
             return None
-        changes = [DECLARATIONS.get(found.prompt.shape) for found in ignored]
+        changes = [_DECLARATIONS.get(found.prompt.shape) for found in ignored]
         remedy = "check its chat template" if None in changes else advise_declaration(probe, changes)
         reason = "; ".join(f"the candidate {found.description}" for found in ignored)
         samples = tuple(_show_answers(collector, found.prompt) for found in ignored)
@@ -108,7 +137,7 @@ class AnswerComparer:
         probe = self.conversation.probe
         for prompt in PROMPTS:
             is_test = prompt.shape is Shape.STOP or (prompt.shape and api is Api.CHAT)
-            if (probe.compare_answers or is_test) and not probe.allows(DECLARATIONS.get(prompt.shape)):
+            if (probe.compare_answers or is_test) and not probe.allows(_DECLARATIONS.get(prompt.shape)):
                 yield prompt
 
     def _report_model(self, finding: Finding, collector: AnswerCollector, served: Judgement) -> Finding:
@@ -120,7 +149,7 @@ class AnswerComparer:
             return finding
         noise = compare(collector.stable, collector.repeated, by_text=comparison.by_text)
         worst = find_worst_group(comparison, noise)
-        suspicions = [*list_suspicions(collector.stable, collector.candidate)]
+        suspicions = [*_list_suspicions(collector.stable, collector.candidate)]
         is_changed = worst.distance > worst.limit or bool(suspicions)
         if not is_changed and worst.limit > _USELESS_LIMIT[comparison.by_text]:
             return finding.with_uncompared(model, "stable's own answers vary too much at temperature 0")
@@ -196,3 +225,53 @@ def _show_answers(collector: AnswerCollector, prompt: Prompt, distance: float | 
     old, new = (answers.get(prompt) for answers in (collector.stable, collector.candidate))
     shown = [f'"{old.sample}"' if old else "", f'"{new.sample}"' if new else "no answer"]
     return Sample(f"{label}: {question}" if label else question, shown[0], shown[1], distance)
+
+
+# Find the parts of a request that reach stable's model, but not the candidate's. No I/O. A chat template may
+# drop a system message, earlier turns or a tool's result, and the answers stay fluent. The counts in
+# `prompt_tokens` prove that, also across tokenizers and templates: a longer history must add tokens.
+
+
+class _IgnoredInput(NamedTuple):
+    prompt: Prompt
+    description: str
+    """Completes "the candidate …"."""
+
+
+def _list_ignored_input(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterator[_IgnoredInput]:
+    for brief, full in LENGTH_PAIRS:
+        old = _count_growth(stable, brief, full)
+        new = _count_growth(candidate, brief, full)
+        if old is not None and new is not None and old >= _MIN_GROWTH and new < old * _SAME_GROWTH:
+            counts = f"a longer one adds {max(0, new)} prompt_tokens instead of {old}"
+            yield _IgnoredInput(full, f"drops {_HISTORIES[full.shape]} ({counts})")
+    if _runs_past_stop(stable.get(STOP_PROMPT), candidate.get(STOP_PROMPT)):
+        yield _IgnoredInput(STOP_PROMPT, "ignores stop sequences")
+
+
+def _list_suspicions(stable: ScoredAnswers, candidate: ScoredAnswers) -> Iterator[str]:
+    """Yield the signs of lost input that are no proof. Each completes "the candidate …"."""
+    for brief, full in LENGTH_PAIRS:
+        old = stable.get(full)
+        new = candidate.get(full)
+        is_counted = None not in (_count_growth(stable, brief, full), _count_growth(candidate, brief, full))
+        is_measured = old and new and old.positions and new.positions
+        if old and new and not is_counted and not is_measured and full.fact in old.sample:
+            yield from [f"misses a fact from {_HISTORIES[full.shape]}"] * (full.fact not in new.sample)
+    # A token may be part of a character, and then has no comparable probabilities.
+    old = stable.get(SCRIPT_PROMPT)
+    new = candidate.get(SCRIPT_PROMPT)
+    if old and new and _MISDECODED.search(new.sample) and not _MISDECODED.search(old.sample):
+        yield "garbles other scripts in a stream"
+
+
+def _count_growth(answers: ScoredAnswers, brief: Prompt, full: Prompt) -> int | None:
+    counts = [answer.prompt_tokens if answer else 0 for answer in map(answers.get, (brief, full))]
+    return counts[1] - counts[0] if min(counts) >= _MIN_COUNT else None
+
+
+def _runs_past_stop(old: ScoredAnswer | None, new: ScoredAnswer | None) -> bool:
+    if not old or not new or not old.sample:
+        return False
+    # Some engines stop in time, but keep the sequence.
+    return new.sample.startswith(tuple(f"{old.sample}{stop} " for stop in STOP_SEQUENCES))

@@ -6,29 +6,32 @@ memory until a pass has committed them. After a restart, the probe simply runs a
 A probe that is due before there is a candidate takes the answers of a stable that is about to stop.
 """
 
+import glob
 import logging
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from datetime import timedelta
 from pathlib import Path
 from threading import Event, Thread
 
 from gitops_rollout.api.json_values import Object, at, text
-from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.api.metrics.presets import Preset
+from gitops_rollout.api.policy.policy import GateMode, Policy, Proof, ReplicasFrom
+from gitops_rollout.api.policy.probe import AnswerChange, Probe
 from gitops_rollout.api.settings.settings import ProbeKey, ProbeTls
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.errors import ClusterUnavailable, CredentialsRefused
+from gitops_rollout.kinds.revision.client_changes import predict_client_changes
+from gitops_rollout.kinds.revision.model_weights import list_weights
 from gitops_rollout.kinds.revision.shared_cache import find_shared_caches
 from gitops_rollout.net.pod_proxy import PodProxy
 from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.probe.accepted_changes import allow_accepted_changes, has_approved_model
 from gitops_rollout.probe.circumstances import Circumstances
-from gitops_rollout.probe.load_conditions import choose_error_limit, find_load_obstacle
 from gitops_rollout.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.probe.targets import NoTarget, Target, TargetFinder
 from gitops_rollout.probe.tls import Tls, load_tls
+from gitops_rollout.revision.history import History
 from gitops_rollout.rollout.phases.due_gate import next_gate_due
 from gitops_rollout.rollout.state.clocks import step_started
 from gitops_rollout.rollout.state.external_checks import due_probes, undecided_result
@@ -51,6 +54,8 @@ _NO_CLUSTER = "the pods cannot be found; observe a `cluster:` in the settings, o
 
 ListPods = Callable[[str, Mapping[str, str]], Sequence[Object]]
 """Lists the pods of a namespace that match a label selector. Raises ClusterUnavailable."""
+_LOWEST_LIMIT = 0.01
+"""A few hundred requests cannot test a lower limit."""
 
 
 @dataclass
@@ -272,7 +277,7 @@ def _find_circumstances(
         logprobs_risk="the engine has crashed on them" if has_crashed else find_logprobs_risk(*specs),
         is_repeated=bool(state.current_quiet_steps),
         load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
-        error_limit=choose_error_limit(state.accepted.parsed_policy),
+        error_limit=_choose_error_limit(state.accepted.parsed_policy),
         has_users=bool(state.published.traffic_percent),
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),
@@ -381,3 +386,70 @@ def read_key_file(file: str) -> str:
         return SecretReader(Path(file)).read().strip()
     except CredentialsRefused as error:
         raise CredentialsRefused(f"{error}; correct cluster.probeKeys in the settings") from None
+
+
+@dataclass(frozen=True, slots=True)
+class _RelaxedProbe(Probe):
+    accepted: tuple[AnswerChange, ...] = ()
+    """Kept apart from `answer_changes`, which messages ask the user to edit."""
+
+    def allows(self, change: AnswerChange | None) -> bool:
+        return change in (*self.answer_changes, *self.accepted)
+
+
+def allow_accepted_changes(probe: Probe, history: History, state: State) -> Probe:
+    if state.candidate is None or state.affectsClients != state.candidate:
+        return probe
+    changes = predict_client_changes(history[state.stable].text, history[state.candidate].text)
+    lost = [(name, change.successor) for change in changes for name in change.lost_names]
+    contexts = (probe.context_length, *(change.context for change in changes))
+    return replace(
+        _RelaxedProbe(*(getattr(probe, field.name) for field in fields(Probe))),
+        renamed_models=(*probe.renamed_models, *(pair for pair in lost if pair[1])),
+        ignored_models=(*probe.ignored_models, *(glob.escape(name) for name, new in lost if not new)),
+        context_length=min(filter(None, contexts), default=0),
+        accepted=tuple(answer for change in changes for answer in change.answer_changes),
+    )
+
+
+def has_approved_model(history: History, state: State) -> bool:
+    """Return whether the candidate's spec names other weights, and only a person can have started it."""
+    if state.candidate is None:
+        return False
+    steps = state.accepted.parsed_policy.steps
+    is_approved = (
+        any(step.gate is not GateMode.AUTOMATIC for step in steps[: None if state.runs_without_stable else 1])
+        or state.approvals.promotion is not None
+        or (state.affectsClients == state.candidate and not state.brokenStable)
+    )
+    old, new = (list_weights(history[revision].text) for revision in (state.stable, state.candidate))
+    # A revision that only adds a model says nothing about the others.
+    return is_approved and bool(old - new)
+
+
+def find_load_obstacle(finder: TargetFinder, *, stable_serves: bool) -> str:
+    state = finder.state
+    if state.published.traffic_percent or not state.has_route:
+        return (
+            "it passed one before its traffic"
+            if state.test_requests
+            else "the candidate serves clients already"
+        )
+    if state.runs_without_stable or not stable_serves:
+        return "nothing would serve meanwhile"
+    if not finder.kind.splits or any(
+        {state.stable, state.candidate} <= {*pod.revisions} for pod in finder.observed
+    ):
+        return "it could reach pods that serve stable's clients"
+    specs = (finder.history[revision].text for revision in (state.stable, state.candidate) if revision)
+    is_autoscaled = (
+        state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER
+        or finder.kind.adapter_components(state.accepted.controls)
+        or any(map(finder.kind.planners, specs))
+    )
+    return "an autoscaler could react to it" if is_autoscaled else ""
+
+
+def _choose_error_limit(policy: Policy) -> float:
+    checks = (check for step in policy.steps for check in step.checks if check.preset is Preset.ERRORS)
+    return max([_LOWEST_LIMIT, *(check.maximum or 0 for check in checks)])

@@ -1,20 +1,47 @@
 """Compare an embedder's vectors, or a reranker's scores, with stable's. The worst text counts. No I/O."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.probe import Api, Expectation, Probe, ProbeRequest
-from gitops_rollout.probe.questions import PLAIN_TEXTS, SAME_PROMPT
+from gitops_rollout.probe.questions import PLAIN_TEXTS, QUESTIONS, SAME_PROMPT, VECTOR_BODIES, tell_story
 from gitops_rollout.probe.remedies import advise_setting, choose_remedies
 from gitops_rollout.probe.replies import Ending, Pair, Reply, describe_fault, excerpt, quote
-from gitops_rollout.probe.vector_texts import Batch, list_batches
 from gitops_rollout.probe.vectors import REPEATED_INDEX, find_drift, find_score_drift
 from gitops_rollout.rollout.state.facts import Answer, Finding, Sample
 
 _TRIES = 3
 _MAX_STALL_SECONDS = 10
+_VARIED = (
+    "Zürich",
+    "Le café était déjà fermé à Noël.",
+    "Paris ist die Hauptstadt von Frankreich.",
+    "法国的首都是巴黎。",
+    "Париж находится во Франции.",
+    "القاهرة مدينة كبيرة",
+    "Great trip 🙂👍 see you soon!",
+    "def capital(country):\n\treturn CAPITALS.get(country, None)",
+    '{"country": "France", "city": "Lyon", "population": 522250}',
+    "WHERE IS THE EIFFEL TOWER?",
+    "Order 4711-B costs $1,299.50 (19% tax).",
+    "  <p>France &amp; Spain share a border.</p>\r\n\r\nIt’s long — and high.  ",
+    "The French government has its seat in Paris, on the Seine.",
+    "Berlin is the capital of Germany.",
+    PLAIN_TEXTS[0],  # a cache has this one, but not its neighbours
+    "no",
+)
+_LENGTHS = (200, 440, 3000)
+"""In tokens. They rise until stable refuses one, because its report may overstate its context."""
+_NEAR = 0.85
+_ENDING = (
+    "At last they reached Paris, the capital of France. There they studied quantum physics, database indexes "
+    "and tax law, and wrote software for a hospital."
+)
+"""Unlike the story before it, so that a text without its end gets another vector or score."""
+_FRAME_TOKENS = 64
 
 
 @dataclass(slots=True)
@@ -42,7 +69,7 @@ class VectorComparer:
         return found
 
     def _compare_batches(self, api: Api, *, is_optional: bool) -> Finding | None:
-        first, *others = list_batches(api, self.context)
+        first, *others = _list_batches(api, self.context)
         pair, found = self._send(api, first, is_optional=is_optional)
         if found or (is_optional and not all(reply.vectors for reply in pair)):
             return found
@@ -70,7 +97,7 @@ class VectorComparer:
     def _subject(self, api: Api) -> str:
         return f"{api} of {excerpt(self.model)}"
 
-    def _send(self, api: Api, batch: Batch, *, is_optional: bool) -> tuple[Pair, Finding | None]:
+    def _send(self, api: Api, batch: _Batch, *, is_optional: bool) -> tuple[Pair, Finding | None]:
         request = ProbeRequest("vectors", api, json.dumps(batch.body))
         for _ in range(_TRIES):
             pair = self.ask(request, self.model, batch.body, None)
@@ -85,7 +112,7 @@ class VectorComparer:
         reason = f"{subject}: the candidate {problem}"
         return pair, Finding(Answer.NO, reason, fails_most_requests=not self.samples, answers=samples)
 
-    def _describe_problem(self, batch: Batch, pair: Pair) -> str:
+    def _describe_problem(self, batch: _Batch, pair: Pair) -> str:
         """Complete "the candidate …" if its vectors or scores are unusable, and stable's are not."""
         old = pair.stable.vectors
         new = pair.candidate.vectors
@@ -112,11 +139,11 @@ class VectorComparer:
         )
         return next((problem for applies, problem in problems if applies), "")
 
-    def _advise_context(self, batch: Batch, tokens: int) -> str:
+    def _advise_context(self, batch: _Batch, tokens: int) -> str:
         remedy = advise_setting(self.probe, f"contextLength: {tokens}")
         return f"; if that is intended, {remedy}" if batch.tokens else ""
 
-    def _judge_alone(self, api: Api, batch: Batch, pair: Pair) -> Finding | None:
+    def _judge_alone(self, api: Api, batch: _Batch, pair: Pair) -> Finding | None:
         new = pair.candidate.vectors
         if new is None or (pair.stable.is_for_record and not self.probe.is_standalone):
             return None
@@ -127,7 +154,7 @@ class VectorComparer:
         reason = f"{self._subject(api)}: the candidate returns {new.flaw}; {remedy}"
         return Finding(Answer.UNKNOWN, reason, answers=tuple(self.samples), is_broken=True)
 
-    def _compare(self, api: Api, batch: Batch, pair: Pair) -> None:
+    def _compare(self, api: Api, batch: _Batch, pair: Pair) -> None:
         old = pair.stable.vectors
         new = pair.candidate.vectors
         if old is None or new is None or api in self.changes:
@@ -163,3 +190,33 @@ def _show_vectors(reply: Reply) -> str:
     if vectors.length == 1:
         return vectors.flaw or f"scores {quote(vectors.sketch)}"
     return vectors.flaw or f"vectors of length {vectors.length}"
+
+
+class _Batch(NamedTuple):
+    """The texts of one request."""
+
+    label: str
+    texts: Sequence[str]
+    body: Object
+    tokens: int = 0
+    """The length of its long text, if it has one."""
+
+
+def _list_batches(api: Api, context: int) -> Iterator[_Batch]:
+    """Yield the requests for a model whose context has this many tokens; 0 if that is unknown."""
+    yield _Batch("three texts", PLAIN_TEXTS, VECTOR_BODIES[api])
+    yield _Batch("varied texts", _VARIED, _build_body(api, _VARIED))
+    if api is Api.EMBEDDINGS:  # OpenAI's client libraries ask like this
+        yield _Batch("one text in base64", (), {"input": PLAIN_TEXTS[0], "encoding_format": "base64"})
+    longest = int(context * _NEAR) or max(_LENGTHS)
+    for tokens in sorted({min(length, longest) for length in _LENGTHS}):
+        text = tell_story(max(0, tokens - _FRAME_TOKENS), "") + _ENDING
+        # A score means something only beside others.
+        texts = (text,) if api is Api.EMBEDDINGS else (text, *PLAIN_TEXTS[:2])
+        yield _Batch(f"a text of about {tokens} tokens", texts, _build_body(api, texts), tokens)
+
+
+def _build_body(api: Api, texts: Sequence[str]) -> Object:
+    return (
+        {"input": [*texts]} if api is Api.EMBEDDINGS else {"query": QUESTIONS[0].chat, "documents": [*texts]}
+    )

@@ -14,8 +14,7 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   `shared_values` relates a change to another pipeline's, and `trials` finds how it has fared there, from that
   one's `pipeline_record`. `first_publication` chooses a new workload's revision by the same rules.
 - Write. `publisher` pushes the output branch and then the gate branches, which `pending_gate` selects and
-  describes. `gate_push` isolates a refused branch, `attribution` records the source's authors, and
-  `moved_workloads` links the gates of a moved workload.
+  describes. `gate_push` isolates a refused branch, and `attribution` records the source's authors.
 
 `urgent` is a shorter pass, which publishes aborts and automatic rollbacks without reading the source.
 `watching` replaces a pass while the output branch is unavailable, and `stop_advice` builds its commands.

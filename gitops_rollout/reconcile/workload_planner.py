@@ -1,6 +1,6 @@
 """Plan one workload in a pass: read its inputs, decide, and render the result as file changes."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
@@ -9,21 +9,23 @@ from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.own_objects import injected_labels
 from gitops_rollout.cluster.sync_tools.sync_state import add_sync_state
 from gitops_rollout.errors import Refused
+from gitops_rollout.gates.text.message_layout import command_target
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.probe.prober import Prober
+from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.first_publication import plan_first_publication
-from gitops_rollout.reconcile.moved_workloads import describe_move
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.opted_out import check_opt_out, check_tracking
 from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
@@ -39,7 +41,7 @@ from gitops_rollout.reconcile.stop_advice import warn_of_paused_syncs
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.gate import COMPLETE
+from gitops_rollout.rollout.state.gate import ATTACH, COMPLETE
 from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
 from gitops_rollout.rollout.traffic.routing import changed_components
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
@@ -85,7 +87,10 @@ class WorkloadPlanner:
                 inputs, published = self.outage.resume(inputs, published)
             rendered = decide(inputs, published, self._surroundings(snapshot, location, published))
             rendered = self._with_paused_syncs(snapshot, location, rendered)
-            checklist = (*rendered.plan.checklist, *describe_move(snapshot.desired_state, key, rendered.plan))
+            checklist = (
+                *rendered.plan.checklist,
+                *_describe_move(snapshot.desired_state, key, rendered.plan),
+            )
             notes, state = rendered.plan.notes, rendered.state
             stable, offered = map(rendered.plan.history.get, (state.stable, state.offered))
             if stable is not None and offered is not None and key in snapshot.source.specs:
@@ -259,3 +264,34 @@ def _why_refused(command: Command, is_publishable: bool) -> str:
     if not (command.override and command.reason and is_publishable):
         return "it is not published yet"
     return "" if command.step == COMPLETE else f"a first publication has no steps; use --to {COMPLETE}"
+
+
+def _describe_move(desired: DesiredState, key: WorkloadKey, plan: Plan) -> Iterator[str]:
+    """Yield a warning for the gates that delete the old workload, or attach the route of the new one."""
+    if plan.gate is None:
+        return
+    if plan.state.withdraw is not None:
+        if successors := desired.possible_successors.get(key):
+            yield _describe_successors(desired, key, successors)
+    elif plan.gate.step == ATTACH:
+        former = [old for old, successors in desired.possible_successors.items() if key in successors]
+        if former:
+            yield (
+                f"{first_few([*map(workload_ref, former)])} has left the source, but is still published. If "
+                "this workload replaces it, merge this gate before those that delete it. Until then, a route "
+                "of it for the same requests may keep all of them"
+            )
+
+
+def _describe_successors(desired: DesiredState, key: WorkloadKey, successors: list[WorkloadKey]) -> str:
+    names = first_few([*map(workload_ref, successors)])
+    lead = (
+        f"it has moved to {names}. Merge"
+        if key in desired.moved
+        else f"the source still has {names}. If this workload has moved there, merge"
+    )
+    target = command_target(successors[0], desired.pipeline.label)
+    return (
+        f"{lead} only once `gitops-rollout status {target}` shows that it serves, and clients can reach it: "
+        "if it has a generated route, merge its gate `attach` first. The service does not check this"
+    )

@@ -6,9 +6,8 @@ step, and faults are drawn from a seed, so every run is reproducible. Nothing he
 
 Start at `run_simulation` in `run`. `engine` has the main loop (`Simulation`), `world` the mutable state
 (`World`), and `snapshots` the snapshot taken after each step (`WorldSnapshot`). `source` holds the input
-manifests, `faults` the fault rates, `repository` the in-memory Git repository, `output_reader` a cached
-reader of it, and `timeline` builds the result for users. The sub-packages are `actors`, `cluster`,
-`controllers` and `invariants`.
+manifests, `faults` the fault rates, `repository` the in-memory Git repository, and `output_reader` a cached
+reader of it. The sub-packages are `actors`, `cluster`, `controllers` and `invariants`.
 
 `mistakes` and `source_edits` are the wrong and the valid changes that users make to the source.
 `source_scalers` finds its planners and autoscalers.

@@ -16,7 +16,6 @@ a workload.
 
 - Deployments: `opt_in` makes workloads of those that a RevisionRollout names. `model_servers` recognises
   those that run an engine.
-- GPUs: `device_claims` counts those of ResourceClaims.
 - Unreadable files: `broken` decides which workloads they concern, and `workload_mentions` recognises a
   workload without parsing.
 - Flux and Argo CD: `sync_folders` finds the objects that apply each folder, and `sync_overlays` expresses

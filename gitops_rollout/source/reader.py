@@ -14,15 +14,17 @@ from functools import partial
 from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.documents.load import Limits
+from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.kinds.accelerators import CLAIM_FIELDS, count_claimed_devices
 from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
 from gitops_rollout.ports import Trees
 from gitops_rollout.source.broken.search import SuspectSearch
 from gitops_rollout.source.broken.suspects import assume_freezes
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader, ParsedBuild
 from gitops_rollout.source.classify.classification import parse_options_of
-from gitops_rollout.source.device_claims import add_device_claims
 from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, SourceFile, discover_files
 from gitops_rollout.source.flux_scalars import (
@@ -235,7 +237,7 @@ class SourceReader:
         }
         source = Source(
             commit=commit,
-            specs=Specs(add_device_claims(specs, grouped.accepted_objects, load_content), load_content),
+            specs=Specs(_add_device_claims(specs, grouped.accepted_objects, load_content), load_content),
             refused=grouped.refused_workloads,
             passthrough=SourceObjects(grouped.accepted_objects, load_content),
             publishes_passthrough=self.publishes_passthrough,
@@ -389,3 +391,19 @@ def make_reader(
         default_policy=pipeline.default_policy,
         inner_paths=pipeline.source.inner_paths,
     )
+
+
+def _add_device_claims(
+    specs: Mapping[WorkloadKey, SourceItem],
+    objects: Mapping[ObjectKey, SourceItem],
+    load_content: LoadContent,
+) -> Mapping[WorkloadKey, SourceItem]:
+    """Add all claims of its namespace to each spec, because its older revisions may use other ones."""
+    by_namespace: dict[str, dict[tuple[str, str], int]] = {}
+    for key, item in objects.items():
+        if key.group == "resource.k8s.io" and key.kind in CLAIM_FIELDS:
+            count = count_claimed_devices(load_single_or_none(load_content(item)))
+            by_namespace.setdefault(key.namespace, {})[key.kind, key.name] = count
+    if not by_namespace:
+        return specs
+    return {key: replace(item, claims=by_namespace.get(key.namespace)) for key, item in specs.items()}

@@ -10,8 +10,8 @@ from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.settings.settings import MetricsSettings
-from gitops_rollout.gates.text.body_dispatch import gate_body_lines
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.message_layout import gate_body_lines
 from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.rollout.state.facts import (
     Answer,

@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.forge.cache import ForgeCache
-from gitops_rollout.forge.previews.backoff import PreviewBackoff
+from gitops_rollout.forge.previews.publisher import PreviewBackoff
 from gitops_rollout.reconcile.pass_cache import read_pass_cache, write_pass_cache
 
 FIRST_FORGE_FORMAT = {"seen": {"7": ["noon", 1.0, 2.5]}, "pages": {"gate": "url"}, "reminded": [3, 7]}

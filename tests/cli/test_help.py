@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from gitops_rollout.api.codes import load_explanations
-from gitops_rollout.cli.registry import COMMANDS
+from gitops_rollout.cli.app import COMMANDS
 from tests.cli.shell import run
 
 

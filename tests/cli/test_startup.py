@@ -11,7 +11,7 @@ from pathlib import Path
 import grimp
 import pytest
 
-from gitops_rollout.cli.registry import COMMANDS, CommandEntry
+from gitops_rollout.cli.app import COMMANDS, CommandEntry
 from gitops_rollout.git.local_trees import DiskTree
 from gitops_rollout.ports import Entry
 from tests.cli.shell import run

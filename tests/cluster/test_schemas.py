@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
+from gitops_rollout.cluster.client.reader import KubernetesDryRun
 from gitops_rollout.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.installation import OURS

@@ -8,8 +8,7 @@ from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
 from gitops_rollout.cli.doctor import forge_checks
-from gitops_rollout.cli.doctor.gate_rehearsal import rehearse_gate
-from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
+from gitops_rollout.cli.doctor.pipeline_checks import rehearse_gate, run_doctor_checks
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.rollout.state.facts import Answer, Finding
 from tests import gitrepo

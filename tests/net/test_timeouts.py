@@ -27,10 +27,9 @@ from gitops_rollout.api.settings.settings import (
 )
 from gitops_rollout.cluster.client import connection
 from gitops_rollout.cluster.client.applier import KubernetesApplier
-from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
 from gitops_rollout.cluster.client.leases import KubernetesLeases
 from gitops_rollout.cluster.client.permissions import KubernetesAccess
-from gitops_rollout.cluster.client.reader import KubernetesCluster
+from gitops_rollout.cluster.client.reader import KubernetesCluster, KubernetesDryRun
 from gitops_rollout.cluster.client.revision_rollouts import KubernetesRollouts
 from gitops_rollout.cluster.client.shared_state import ConfigMapStore
 from gitops_rollout.cluster.client.watch import KubernetesWatch
@@ -168,7 +167,6 @@ CLIENTS = {
     "analysis/prometheus_client",
     "cluster/client/applier",
     "cluster/client/connection",
-    "cluster/client/dry_run",
     "cluster/client/leases",
     "cluster/client/permissions",
     "cluster/client/reader",

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.probe.accepted_changes import allow_accepted_changes
 from gitops_rollout.probe.conversation import Stopped
 from gitops_rollout.probe.judge import run_probe
+from gitops_rollout.probe.prober import allow_accepted_changes
 from gitops_rollout.probe.replies import Ending, Reply
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision

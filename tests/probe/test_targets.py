@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout import sdk
-from gitops_rollout.probe.load_conditions import find_load_obstacle
+from gitops_rollout.probe.prober import find_load_obstacle
 from gitops_rollout.probe.targets import NoTarget, TargetFinder
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import NO_INJECTION, Revision

@@ -8,7 +8,7 @@ import pytest
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.strategy import Capacity
-from gitops_rollout.cluster.status.revision_rollout import build_rollout_status
+from gitops_rollout.cluster.status.mirror import build_rollout_status
 from gitops_rollout.report.outline import build_outline
 from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.report.workload_view import view_of

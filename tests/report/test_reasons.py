@@ -11,7 +11,7 @@ from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, STEP_ALL
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.status.revision_rollout import build_rollout_status
+from gitops_rollout.cluster.status.mirror import build_rollout_status
 from gitops_rollout.forge.results.wording import describe_wait
 from gitops_rollout.report.json_output import workload_json
 from gitops_rollout.report.pass_report import WorkloadReport

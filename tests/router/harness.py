@@ -16,8 +16,7 @@ from gitops_rollout.router.reference.health_probe import HealthProbe
 from gitops_rollout.router.reference.listeners import Ports
 from gitops_rollout.router.reference.management_api import ManagementApi
 from gitops_rollout.router.reference.proxy import Proxy
-from gitops_rollout.router.reference.request_app import RequestApp
-from gitops_rollout.router.reference.server import worker_session
+from gitops_rollout.router.reference.server import RequestApp, worker_session
 from gitops_rollout.router.reference.state import AGGREGATED, Router
 from gitops_rollout.router.reference.workers import Workers
 

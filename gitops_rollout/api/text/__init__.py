@@ -1,6 +1,6 @@
 """Make text safe and readable before it is shown to users.
 
-`masking` hides credentials in values and messages, using `credential_names` to recognise them. `markdown`
-escapes untrusted text for pull requests and commit messages. `wording` formats counts and lists, and
-`changed_lines` the lines that differ between two texts. `controls` removes control characters. No I/O.
+`masking` hides credentials in values and messages. `markdown` escapes untrusted text for pull requests and
+commit messages. `wording` formats counts and lists, and `changed_lines` the lines that differ between two
+texts. `controls` removes control characters. No I/O.
 """

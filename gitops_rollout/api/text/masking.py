@@ -9,9 +9,9 @@ twice changes nothing.
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json, Object, text
-from gitops_rollout.api.text.credential_names import is_credential, is_placeholder
 
 MASK = "***"
 _SHORTEST_QUOTED = 4
@@ -79,6 +79,34 @@ _UNNAMED_CREDENTIALS = (
 
 The first group of each pattern is masked.
 """
+_WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
+_CREDENTIAL = re.compile(
+    r"secret|passw(or)?d|passphrase|credential|authorization"
+    r"|(api|access|private|license|master|auth|encryption|signing) ?key"
+    r"|\b(pass|pwd|pw|pat|o?auth|creds|cookie|sig|signature|jwt|bearer|sas|sk)$|\w keys?$"
+    r"|\b((db|require)pass|masterauth|passcode|auth config)$"
+)
+"""Matches the names of credentials, after `_split_words`."""
+_TOKEN = re.compile(r"token(?!i[sz])")
+"""Matches "token", but not "tokenizer" or "tokeniser"."""
+_HARMLESS = re.compile(
+    # The value locates or configures a credential.
+    r"\b(names?|refs?|files?|path|dir|url|uri|endpoint|type|class|mode|method|backend|policy|format|ttl"
+    r"|header|namespace|audience|enabled|seconds|timeout|length)$"
+    r"|\b(from|pull) secrets?$"
+    # Keys of maps, and tokens of a model's vocabulary.
+    r"|\b(topology|label|annotation|group|selector|taint|routing|partition|cache|sort|public) keys?$"
+    r"|\b(eos|bos|pad|unk|sep|mask|stop|special|per|first|inter) tokens?\b"
+)
+_HEADER = re.compile(r"\b(auth|authorization) header$")
+"""These hold either a credential or the name of a header."""
+_HEADER_NAME = re.compile(r"(?i)authorization|[a-z]+(-[a-z]+)+")
+_AMOUNT = re.compile(r"[\d.,\[\] ]+[kKmM]?")
+_PLACEHOLDER = re.compile(
+    r"(?i:true|false|null|none|[01{|>]|)|\*\*\*(\((before|after)\))?|(/[a-z0-9_.-]+){2,}"
+    r"|((?i:bearer|basic|token) )?(\$\([^()]*\)|\$\{\w+\}|\$[A-Z_][A-Z0-9_]*+|\$[a-z_]++)+"
+)
+"""Matches a switch, an empty value, a mask, a file path, or references such as `$(VAR)` and `Bearer $VAR`."""
 
 
 def mask_text(message: str, manifest: Json = None) -> str:
@@ -131,7 +159,7 @@ class _Masker:
             return self._list(value, name)
         if value is None or isinstance(value, bool):
             return value
-        if is_credential(name, str(value)):
+        if _is_credential(name, str(value)):
             return self.hide(str(value))
         return self.text(value) if isinstance(value, str) else value
 
@@ -158,7 +186,7 @@ class _Masker:
 
     def _secret_entry(self, content: str) -> str:
         """Mask one entry of a Secret, unless it is masked already."""
-        return content if content.startswith(MASK) and is_placeholder(content) else self.hide(content)
+        return content if content.startswith(MASK) and _is_placeholder(content) else self.hide(content)
 
     def _list(self, items: list[Json], name: str) -> list[Json]:
         """Mask a list, reading it as a command line: a flag names the item after it."""
@@ -174,7 +202,7 @@ class _Masker:
                 masked.append(self.text(f"-u {word}").removeprefix("-u ") if word else item)
                 flag = ""
                 continue
-            named = is_credential(flag or name, word)
+            named = _is_credential(flag or name, word)
             masked.append(self._argument(word) if word and not named else self.value(item, flag or name))
             flag = flag if _SEVERAL_VALUES.search(flag) else ""
         return masked
@@ -183,7 +211,7 @@ class _Masker:
         """Mask one argument. No shell splits it, so the value of `--flag=value` runs to its end."""
         if match := _ASSIGNMENT.fullmatch(word):
             name, value = (group for group in match.groups() if group is not None)
-            if is_credential(name.removesuffix("="), value):
+            if _is_credential(name.removesuffix("="), value):
                 return name + self.hide(value)
         return self.text(word)
 
@@ -199,13 +227,13 @@ def _credential_spans(content: str) -> Iterator[tuple[int, int]]:
                 yield span
     for pattern in _UNNAMED_CREDENTIALS:
         for match in pattern.finditer(content):
-            if not is_placeholder(match[1].rpartition(":")[2] or match[1]):
+            if not _is_placeholder(match[1].rpartition(":")[2] or match[1]):
                 yield match.span(1)
 
 
 def _named_spans(content: str, name: str, position: int) -> Iterator[tuple[int, int]]:
     """Yield the credentials among the values of `name`, which start at `position`."""
-    if not is_credential(name):
+    if not _is_credential(name):
         return
     in_list = content.startswith("[", position)
     several = name.startswith("-") and _SEVERAL_VALUES.search(name)
@@ -214,9 +242,40 @@ def _named_spans(content: str, name: str, position: int) -> Iterator[tuple[int, 
     while value := _VALUE.match(content, position):
         group = value.lastindex or 0
         # In JSON, a number or a switch is followed by punctuation.
-        if is_credential(name, value[group]) and is_credential(name, value[group].rstrip(",}")):
+        if _is_credential(name, value[group]) and _is_credential(name, value[group].rstrip(",}")):
             yield value.span(group)
         gap = separator.match(content, value.end()) if separator else None
         if gap is None:
             return
         position = gap.end()
+
+
+# Decide from the name of a variable, flag or key whether its value is a credential. Names are compared word
+# by word, because inference engines use "token" for other things: `--max-num-batched-tokens`, `--tokenizer`
+# and `--eos-token` hold no credential.
+
+
+def _is_placeholder(value: str) -> bool:
+    """Return whether a value reveals nothing: a switch, a mask, a file path or a variable reference."""
+    return _PLACEHOLDER.fullmatch(value) is not None
+
+
+def _is_credential(name: str, value: str | None = None) -> bool:
+    """Return whether `value` is a credential under this name; without a value, whether it can be."""
+    words = _split_words(name)
+    if value is not None and _is_placeholder(value):
+        return False
+    if _HEADER.search(words):
+        return not _HEADER_NAME.fullmatch(value or "")
+    if _HARMLESS.search(words):
+        return False
+    if (name.isupper() and words == "key") or _CREDENTIAL.search(words) or words.endswith("token"):
+        return True
+    # `API_TOKENS` and `HF_TOKEN_READ` hold credentials; `MAX_TOKENS` and `TOKEN_BUDGET` hold numbers.
+    return _TOKEN.search(words) is not None and not _AMOUNT.fullmatch(value or "")
+
+
+@lru_cache(maxsize=4096)
+def _split_words(name: str) -> str:
+    """Split a name in any case style into lower-case words: `apiKey` and `API_KEY` become `api key`."""
+    return " ".join(_WORD.findall(name)).lower()

@@ -5,13 +5,11 @@ Start at `run_doctor_checks` in `pipeline_checks`, which tests the repositories,
 then calls the other modules. `fleet` previews the objects that will be published. Each check returns a
 `Finding`.
 
-- Git and the forge: `forge_checks` reads permissions and branch rules, and `gate_rehearsal` tries a gate's
-  pushes.
+- Git and the forge: `forge_checks` reads permissions and branch rules.
 - The source: `effect_checks` reports the fields without effect.
-- The cluster: `cluster_checks` and `permissions` compare it with the published objects. `schema_checks`
-  covers CRDs and dry runs, `policy_checks` a gateway's policies, and `sync_checks` Flux and Argo CD.
-- Metrics: `metric_checks` tries each policy's queries with `series_probe`. `label_checks` tests that
-  Prometheus will store the revision labels.
+- The cluster: `cluster_checks` and `permissions` compare it with the published objects. `sync_checks` covers
+  Flux and Argo CD.
+- Metrics: `metric_checks` tries each policy's queries with `series_probe`.
 - `doctor upgrade`: `upgrade_impact`.
 
 The checks query real systems; the only write is one temporary branch.

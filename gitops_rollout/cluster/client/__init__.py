@@ -2,11 +2,10 @@
 
 Start with `connection`, which handles credentials, deadlines, Retry-After and error translation for the rest.
 `reader` implements the `Cluster` protocol, and `batching` wraps it to replace many reads by one list.
-`object_versions` parses a list of which only the versions are needed. `applier` implements `Applier`, and
-`revision_rollouts` implements `Rollouts`. `watch` reports changes so that a pass can start early, and
-`permissions` checks our RBAC permissions. `leases` and `shared_state` coordinate the replicas of the service.
+`applier` implements `Applier`, and `revision_rollouts` implements `Rollouts`. `watch` reports changes so that
+a pass can start early, and `permissions` checks our RBAC permissions. `leases` and `shared_state` coordinate
+the replicas of the service.
 
-`dry_run` asks whether a manifest would be accepted, and `editor` patches single objects. `sync_objects`
-reaches the objects of Flux and Argo CD. `unplaced_pods` lists the pods without a node, and `proxy_access`
-lets the probe reach pods through the API server.
+`editor` patches single objects. `sync_objects` reaches the objects of Flux and Argo CD. `unplaced_pods` lists
+the pods without a node, and `proxy_access` lets the probe reach pods through the API server.
 """

@@ -1,4 +1,4 @@
-"""The `Cluster` implementation: read objects with the dynamic client of the `kubernetes` package.
+"""The `Cluster` implementation: read objects and send dry runs with the `kubernetes` package.
 
 Objects are returned as plain dicts. Every request has a deadline, and a failed one is left to the next pass.
 Reads are consistent, because a GET without a resourceVersion is served from an etcd quorum (Kubernetes API
@@ -6,24 +6,32 @@ concepts, "Semantics for get").
 """
 
 import json
+import re
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from copy import copy
+from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from kubernetes.dynamic.exceptions import NotFoundError, ServiceUnavailableError
+from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError, ServiceUnavailableError
+from pydantic import TypeAdapter
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.cache.files import CacheFile
-from gitops_rollout.cluster.client.connection import Connection, api_errors, path_segment
-from gitops_rollout.cluster.client.dry_run import KubernetesDryRun
-from gitops_rollout.cluster.client.object_versions import ACCEPT_METADATA, parse_versions
+from gitops_rollout.cluster.apply.inventory import MANAGER
+from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
+from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors, path_segment
 from gitops_rollout.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.kinds.values import without
+from gitops_rollout.output.object_names import name_of
 from gitops_rollout.passthrough.attachments.live_kinds import CRD, outline_crd
+from gitops_rollout.revision.record import LABEL_DOMAIN
+from gitops_rollout.semantics.canonical import canonical_bytes
 
 PAGE_SIZE = 500
 """The page size of list requests."""
@@ -32,6 +40,17 @@ MAX_POD_RESPONSE_BYTES = 2**22
 _LOG_LINES = 100
 """An engine reports the cause of a crash some way above its last traceback."""
 _MAX_LOG_BYTES = 2**18
+_MERGE_PATCH = "application/merge-patch+json"
+_NOT_PERMITTED = re.compile(
+    r'is forbidden: User ".*" cannot |owned\.gitops-rollout\.io|does not support dry run'
+)
+"""Denials of the account or of the dry run, which say nothing about the object."""
+_REFUSED = re.compile(r"denied (?:the )?request|exceeded quota|failed to create typed patch object")
+"""Refusals that come with any status. Server-side apply answers an unknown field with 500."""
+_REFUSAL_STATUSES = (400, 413, 422)
+_PERMISSION_REMEDY = "Add deploy/components/dry-run, or write `dryRun: false` under `cluster`"
+_ACCEPT_METADATA = "application/json;as=PartialObjectMetadata{};g=meta.k8s.io;v=v1,application/json"
+"""The Accept header for metadata alone, where the server supports that. Format it with "List" for a list."""
 
 
 class KubernetesCluster:
@@ -54,7 +73,7 @@ class KubernetesCluster:
         return KubernetesDryRun(self._server)
 
     def _headers(self, suffix: str = "") -> dict[str, str]:
-        return {"Accept": ACCEPT_METADATA.format(suffix)} if self._versions_only else {}
+        return {"Accept": _ACCEPT_METADATA.format(suffix)} if self._versions_only else {}
 
     def live(self, api_version: str, kind: str, namespace: str, name: str) -> Object | None:
         with api_errors(f"{kind} in {namespace or 'the whole cluster'}"):
@@ -102,7 +121,7 @@ class KubernetesCluster:
                     "header_params": self._headers("List"),
                 }
                 body = resource.get(serialize=False, **parameters).data
-                page = parse_versions(body) if self._versions_only else mapping(json.loads(body))
+                page = _parse_versions(body) if self._versions_only else mapping(json.loads(body))
                 # List items have no apiVersion and kind of their own.
                 items += [
                     {"apiVersion": api_version, "kind": kind, **trim(mapping(item))}
@@ -245,3 +264,132 @@ _OUTLINE_METADATA = (
     "deletionTimestamp",
 )
 _GANG_ANNOTATIONS = ("scheduling.k8s.io/group-name", "scheduling.volcano.sh/queue-name", "pod-group-name")
+
+
+# Ask the API server whether it would accept a manifest, with its schema, CEL rules and webhooks. The dry run
+# has to produce the object that the real apply will. Under another field manager, server-side apply would
+# keep the fields that the manifest drops. So it uses the manager that applied the live object, and a merge
+# patch if that was applied on the client side, as Argo CD does by default. The labels and annotations that
+# the sync tool adds to a manifest are kept, because an admission policy may require them.
+
+
+class KubernetesDryRun:
+    """The `Admission` implementation. It changes nothing, but needs the permissions of a real apply."""
+
+    def __init__(self, server: Connection) -> None:
+        self._server = server
+
+    def find_refusal(self, manifest: Object, previous: Object) -> str:
+        name = name_of(manifest, "")
+        with api_errors(f"{name.kind} in {name.namespace}"):
+            resource = self._server.resource(text(manifest.get("apiVersion")), name.kind)
+            try:
+                live = json.loads(
+                    resource.get(name=name.name, namespace=name.namespace, serialize=False).data
+                )
+            except NotFoundError:
+                live = None
+            try:
+                resource.patch(
+                    name=name.name,
+                    namespace=name.namespace,
+                    dry_run="All",
+                    query_params=[("fieldValidation", "Strict")],
+                    serialize=False,
+                    **_build_request(manifest, previous, live),
+                ).read()
+            except DynamicApiError as error:
+                return _read_refusal(error, manifest)
+        return ""
+
+
+def _build_request(manifest: Object, previous: Object, live: Json) -> dict[str, Any]:
+    manager = MANAGER if live is None else _find_applying_manager(live)
+    if not manager:
+        return {"body": _build_merge_patch(previous, manifest), "content_type": _MERGE_PATCH}
+    body = canonical_bytes(_keep_added_metadata(manifest, previous, live))
+    return {"body": body, "content_type": APPLY_PATCH, "field_manager": manager, "force_conflicts": "true"}
+
+
+def _keep_added_metadata(manifest: Object, previous: Object, live: Json) -> Object:
+    """Return the manifest with the live labels and annotations that did not come from the previous one."""
+    metadata = {**mapping(manifest.get("metadata"))}
+    for field in ("labels", "annotations"):
+        published = mapping(at(previous, "metadata", field))
+        current = mapping(at(live, "metadata", field))
+        if added := {key: value for key, value in current.items() if key not in published}:
+            metadata[field] = {**added, **mapping(metadata.get(field))}
+    return {**manifest, "metadata": metadata}
+
+
+def _find_applying_manager(live: Json) -> str:
+    """Return the manager that applied a published object on the server side; empty if there is none."""
+    for entry in map(mapping, sequence(at(live, "metadata", "managedFields"))):
+        annotations = mapping(at(entry, "fieldsV1", "f:metadata", "f:annotations"))
+        if entry.get("operation") == "Apply" and f"f:{LABEL_DOMAIN}/seq" in annotations:
+            return text(entry.get("manager"))
+    return ""
+
+
+def _build_merge_patch(old: Json, new: Json) -> Json:
+    """Return a merge patch that sets all of `new`, and removes the keys that only `old` has."""
+    if not isinstance(old, dict) or not isinstance(new, dict):
+        return new
+    return {**dict.fromkeys(old), **{key: _build_merge_patch(old.get(key), new[key]) for key in new}}
+
+
+def _read_refusal(error: DynamicApiError, manifest: Object) -> str:
+    """Return the server's message if it refuses the object. Raise if the error is about something else."""
+    try:
+        message = text(at(json.loads(error.body or ""), "message"))
+    except ValueError:
+        raise error from None
+    quote = sanitize_cluster_text(" ".join(mask_text(message, manifest=manifest).split()))
+    if _NOT_PERMITTED.search(message):
+        raise NotReadable(f"{quote}. {_PERMISSION_REMEDY}")
+    if message and (error.status in _REFUSAL_STATUSES or _REFUSED.search(message)):
+        return quote
+    # A proxy's denial, a missing namespace or a conflict is no outage, so other objects are still sent.
+    error_type = NotReadable if error.status in (403, 404, 409) else ClusterUnavailable
+    raise error_type(f"it answers with {error.status}: {quote}")
+
+
+# Reduce the API server's responses to the fields that identify an object and its version. Most of an object's
+# metadata is `managedFields`. Skipping it in the parser is several times faster than building its
+# dictionaries.
+
+
+@dataclass(frozen=True)
+class _Metadata:
+    namespace: str = ""
+    name: str = ""
+    labels: dict[str, str] | None = None
+    ownerReferences: list[dict[str, Any]] | None = None  # noqa: N815  # they name a pod's Deployment
+    generation: int | None = None
+    uid: str = ""
+    resourceVersion: str = ""  # noqa: N815
+
+
+@dataclass(frozen=True, slots=True)
+class _Item:
+    metadata: _Metadata
+
+
+@dataclass(frozen=True, slots=True)
+class _Page:
+    metadata: Object
+    items: list[_Item] | None
+
+
+@cache
+def _page_adapter() -> TypeAdapter[_Page]:
+    return TypeAdapter(_Page)
+
+
+def _parse_versions(body: bytes) -> Object:
+    """Parse one page of a list. Raises ValueError if it is not one."""
+    page = _page_adapter().validate_json(body)
+    return {
+        "metadata": page.metadata,
+        "items": [{"metadata": vars(item.metadata)} for item in page.items or ()],
+    }

@@ -8,6 +8,5 @@ syncing it, `edits` builds the patches that end this, and `messages` describes b
 at once. `sync_cluster` reads them in another cluster. `pausing` builds the commands that pause and resume
 one.
 
-`sync_state` gives the planner the sync's status. `helm_storage` lists a HelmRelease's objects from Helm's
-Secret, and `live_variables` substitutes Flux's variables for `adopt`.
+`sync_state` gives the planner the sync's status. `live_variables` substitutes Flux's variables for `adopt`.
 """

@@ -4,17 +4,22 @@ First every owner is stopped, then the objects are released. Each patch is safe 
 derived from the cluster, so an interrupted hand-over continues when it is run again.
 """
 
+import gzip
+import json
 import time
+import zlib
+from base64 import b64decode
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from typing import Protocol
 
-from gitops_rollout.api.json_values import Object, at, sequence
+import yaml
+
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
-from gitops_rollout.cluster.sync_tools.helm_storage import read_release_objects
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.lacking_fields import hold_for_lacking_fields
 from gitops_rollout.cluster.sync_tools.owners import (
@@ -35,7 +40,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     parse_resource,
     read_sync_tools,
 )
-from gitops_rollout.errors import ClusterUnavailable, NotServed, Refused
+from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed, Refused
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.ports import Cluster
 
@@ -105,7 +110,7 @@ class HandOver:
         tools = replace(tools, destinations=destinations or self._recall_destination(tools, held))
         for owner in find_old_owners(tools, self.output, lives):
             if owner.name.kind == HELM_RELEASE and owner.syncer is not None and owner.syncer.objects is None:
-                objects = read_release_objects(self.cluster, owner.syncer.live, lives.keys())
+                objects = _read_release_objects(self.cluster, owner.syncer.live, lives.keys())
                 tools.syncers[owner.name] = replace(owner.syncer, objects=objects)
         rendered = self.reviewer.list_rendered(tools) if self.reviewer else set()
         # The workloads' cluster may have a sync tool of its own too.
@@ -284,3 +289,31 @@ def _release_objects(survey: Survey) -> Iterator[tuple[Object, edits.Edit]]:
         wanted += [(live, partial(edits.keep_on_deletion, application)) for live in others]
     wanted += [(live, partial(edits.release, owners)) for live in survey.lives.values()]
     return ((live, edit) for live, edit in wanted if edit(live))
+
+
+def _read_release_objects(
+    cluster: Cluster, helm_release: Object, known: Collection[ObjectName]
+) -> Mapping[ObjectName, str] | None:
+    """Return the objects of the latest release, with their API versions; None if they cannot be read.
+
+    An object that names no namespace is in the release's, unless it is `known` as cluster-scoped.
+    """
+    latest = mapping(next(iter(sequence(at(helm_release, "status", "history"))), None))
+    namespace = text(at(helm_release, "status", "storageNamespace"))
+    if not latest or not namespace:
+        return None
+    try:
+        secret = cluster.live(
+            "v1", "Secret", namespace, f"sh.helm.release.v1.{latest.get('name')}.v{latest.get('version')}"
+        )
+        # Helm encodes the release once more than a Secret does.
+        release = json.loads(gzip.decompress(b64decode(b64decode(text(at(secret, "data", "release"))))))
+        values = [mapping(value) for value in yaml.load_all(text(at(release, "manifest")), yaml.BaseLoader)]
+    except NotReadable, ValueError, OSError, EOFError, zlib.error, yaml.YAMLError:
+        return None
+    objects = {}
+    for value in filter(None, values):
+        name = name_of(value, text(latest.get("namespace")))
+        unscoped = replace(name, namespace="")
+        objects[unscoped if unscoped in known else name] = text(value.get("apiVersion"))
+    return objects

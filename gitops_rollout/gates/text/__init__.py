@@ -3,15 +3,14 @@
 A gate's text is written once, as its commit message; the pull request shows the same text, reformatted. To
 change what a gate says, find the part here, from top to bottom:
 
-- The title and the summary: `title_and_summary`, with phrases from `step_phrases`, the "Pods" line from
-  `pod_impact`, and the effects of gates that are no step from `gate_effects`. `changed_settings` names the
-  change in the title.
+- The title and the summary: `title_and_summary`, with phrases from `step_phrases` and the "Pods" line from
+  `pod_impact`. `changed_settings` names the change in the title.
 - The notices above the summary ("Policy weakened", "Waiting", "Warning"): `message_layout`. "Rollback":
   `rollback_notice`. Downtime: `downtime_notice`.
 - The body, mostly "By merging you confirm ...": `step_gates` (moving replicas), `traffic_and_drain_gates`,
-  `complete_gate`, `route_gates`, `delete_gates` or `replicas_gate`. `body_dispatch` selects among them, and
-  `context` has the heading that most of them share. `service_route` has the sentences about Services, and
-  `next_merge` predicts whether a later gate needs a merge.
+  `complete_gate`, `route_gates` or `replicas_gate`. `message_layout` selects among them, and `context` has
+  the heading that most of them share. `service_route` has the sentences about Services, and `next_merge`
+  predicts whether a later gate needs a merge.
 - Checks and the diff: `metric_checks_section`, `external_checks_section` and `what_changes_section`.
 - The closing instructions ("Merge this gate") and the trailers: `message_layout`.
 - Which paragraphs are folded under "Details": those that begin with a `context.DetailHeading`.

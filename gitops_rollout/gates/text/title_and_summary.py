@@ -7,7 +7,9 @@ A gate without a partition moves no replicas.
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from itertools import dropwhile
+from typing import assert_never
 
 from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.checks import OnFailure
@@ -17,17 +19,24 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.gates.text import service_route
 from gitops_rollout.gates.text.context import GateContext, is_checked_by_service
-from gitops_rollout.gates.text.gate_effects import GateEffect, describe_gate_effect
 from gitops_rollout.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
 from gitops_rollout.gates.text.next_merge import needs_merge
-from gitops_rollout.gates.text.pod_impact import describe_moved_pods
+from gitops_rollout.gates.text.pod_impact import (
+    NO_RESTART,
+    describe_deleted_pods,
+    describe_moved_pods,
+    describe_stopped_pods,
+)
+from gitops_rollout.gates.text.replicas_gate import describe_fallback_to_default
 from gitops_rollout.gates.text.rollback_notice import is_rollback
 from gitops_rollout.gates.text.step_gates.checklist import describe_waived_facts
 from gitops_rollout.gates.text.step_phrases import (
+    COMPLETE_COMES_NEXT,
     describe_next_gate,
     fit_title,
     fit_version_title,
     later_approved_steps,
+    position_of_step,
     step_position,
     version_names,
 )
@@ -119,7 +128,7 @@ def summary_items(
 ) -> dict[str, str]:
     """Return the text of each summary line that applies, by its label."""
     is_step = bool(step_position(context, gate))
-    effect = _describe_step(key, context, gate) if is_step else describe_gate_effect(key, context, gate)
+    effect = _describe_step(key, context, gate) if is_step else _describe_gate_effect(key, context, gate)
     if effect is None:
         return {}
     # After an abort, nothing is left to abort or decline.
@@ -155,14 +164,14 @@ def _describe_abort_cost(context: GateContext) -> str:
     return ""
 
 
-def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEffect:
+def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect:
     step = f"step {step_position(context, gate).replace('/', ' of ')}"
     version, follow_up = version_names(context, gate.revision)[0], _describe_follow_up(context, gate)
     if gate.partition is None:
         shift = f"sends {_describe_shift(context, gate)} to {version}"
         if service_route.selects_candidate(context.state) and gate.weight != 100:
             shift = f"starts its soak, and {version} keeps {_describe_shift(context, gate)}"
-        return GateEffect(f"{step} {shift}", next=follow_up)
+        return _GateEffect(f"{step} {shift}", next=follow_up)
     on_merge = f"{step} runs {version} on {_replicas_after_merge(context, gate)}"
     # A candidate that this gate replaces runs another revision, so its replicas are no progress.
     if context.state.candidate == gate.revision and (
@@ -183,7 +192,7 @@ def _describe_step(key: WorkloadKey, context: GateContext, gate: Gate) -> GateEf
             f". {service_route.name_services(grown)} sends requests to the new pods as soon as they are "
             f"ready, so this merge approves their traffic: {published_share(grown)}% in all"
         )
-    return GateEffect(on_merge, describe_moved_pods(key, context, gate.undivided), follow_up)
+    return _GateEffect(on_merge, describe_moved_pods(key, context, gate.undivided), follow_up)
 
 
 def _describe_checks(context: GateContext, gate: Gate) -> str:
@@ -350,3 +359,95 @@ def _describe_follow_up(context: GateContext, gate: Gate) -> str:
     if routing.published_route(context.state) is not None:
         return f"the gate `{gate.step}{TRAFFIC_SUFFIX}` shifts traffic to the new replicas"
     return next_gate
+
+
+@dataclass(frozen=True, slots=True)
+class _GateEffect:
+    """The "On merge", "Pods" and "Next" lines of a summary. An empty line is left out."""
+
+    on_merge: str
+    pods: str = NO_RESTART
+    next: str = ""
+
+
+_FIXED_EFFECTS = {
+    TRAFFIC_TO_STABLE: _GateEffect("all traffic returns to stable"),
+}
+_ROUTE_EFFECTS = {
+    ATTACH: _GateEffect("is published with the settings below"),
+    TAKE_OVER: _GateEffect("replaces the route in the source and takes all of its traffic"),
+    DETACH: _GateEffect("loses its prune protection and keeps serving"),
+    UNPROTECTED: _GateEffect("is deleted from the output branch"),
+}
+
+
+def _describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect | None:
+    """Describe the merge of a gate with a reserved name; None for any other gate."""
+    if gate.route_digest and (effect := _ROUTE_EFFECTS.get(gate.step)):
+        on_merge = f"the route {gate.allows.get('route')} {effect.on_merge}"
+        return _GateEffect(on_merge, next=_describe_deletion(context, gate) if gate.step == DETACH else "")
+    if gate.step == REPLICAS:
+        return _GateEffect(
+            "the replica counts are removed from the output branch, so that an autoscaler can own them",
+            "unchanged if another field manager owns the counts; "
+            f"otherwise {describe_fallback_to_default(key, context, gate)}",
+        )
+    if gate.step in (DELETE, UNPROTECTED):
+        return _describe_workload_deletion(key, context, gate)
+    if gate.step == DRAINED:
+        return _describe_drain(key, context, gate)
+    if gate.step == COMPLETE:
+        return _describe_completion(context, gate)
+    return _FIXED_EFFECTS.get(gate.step)
+
+
+def _describe_workload_deletion(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect:
+    if gate.step == UNPROTECTED:
+        return _GateEffect("the workload is deleted", describe_deleted_pods(key, context))
+    stops_later = needs_merge(context, gate, UNPROTECTED)
+    pods = "no pod stops yet" if stops_later else describe_deleted_pods(key, context)
+    return _GateEffect("the workload loses its prune protection", pods, _describe_deletion(context, gate))
+
+
+def _describe_deletion(context: GateContext, gate: Gate) -> str:
+    if needs_merge(context, gate, UNPROTECTED):
+        return "a second gate deletes it"
+    return "it is deleted without another gate, as soon as the cluster has applied this change"
+
+
+def _describe_completion(context: GateContext, gate: Gate) -> _GateEffect:
+    stable = version_names(context, context.state.stable)[0]
+    match context.state.phase:
+        case RolloutPhase.IDLE | RolloutPhase.ROLLING_BACK:
+            return _GateEffect(f"the aborted rollout ends, and {stable} remains the stable revision")
+        case RolloutPhase.OFFERED | RolloutPhase.ROLLING_OUT | RolloutPhase.REPLACING:
+            version = version_names(context, gate.revision)[0]
+            return _GateEffect(
+                f"the rollout ends, and {version} becomes the stable revision",
+                next=f"returning to {stable} then takes a rollback instead of an abort",
+            )
+        case _:
+            assert_never(context.state.phase)
+
+
+def _describe_drain(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect:
+    state = context.state
+    if state.phase is RolloutPhase.ROLLING_BACK:
+        candidate = version_names(context, state.candidate or "")[0]
+        return _GateEffect(
+            f"{candidate}, which gets no more traffic, is removed", "the candidate's pods stop"
+        )
+    stable = version_names(context, state.stable)[0]
+    if gate.partition is not None:
+        on_merge = f"{version_names(context, gate.revision)[0]} replaces the last replicas of {stable}"
+        is_gated = needs_merge(context, gate, COMPLETE)
+        ending = COMPLETE_COMES_NEXT if is_gated else "the rollout completes automatically"
+        return _GateEffect(on_merge, describe_moved_pods(key, context, gate), ending)
+    pods = (
+        describe_stopped_pods(key, context, gate.stable_replicas)
+        if gate.stable_replicas is not None
+        else "the drained pods of stable stop"
+    )
+    position = position_of_step(context, state.published.step or "")
+    after = f"after step {position.replace('/', ' of ')}, " if position else ""
+    return _GateEffect(f"{after}the replicas of {stable} that traffic no longer needs are removed", pods)

@@ -1,11 +1,10 @@
 """Split a Deployment into the text that defines a revision and its controls, and join them again."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import cache
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
 from gitops_rollout.kinds.chart_labels import without_version_labels
-from gitops_rollout.kinds.deployment.defaults import without_pod_defaults
 from gitops_rollout.kinds.observation.owner_label import OWNER_LABEL
 from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX, label_template, publishable_metadata
 from gitops_rollout.kinds.values import drop_nulls, without
@@ -47,6 +46,33 @@ _OWN_TYPES: Table = {
     "apps.DeploymentStrategy": {"type": "s", "rollingUpdate": ("*", ("struct", "apps.RollingUpdate"))},
     "apps.RollingUpdate": {"maxSurge": ("*", "ios"), "maxUnavailable": ("*", "ios")},
 }
+_FILE_MODE: Object = {"defaultMode": 0o644}
+_DEFAULTS: Mapping[str, Object] = {
+    "core.PodSpec": {
+        "dnsPolicy": "ClusterFirst",
+        "restartPolicy": "Always",
+        "schedulerName": "default-scheduler",
+        "securityContext": {},
+        "terminationGracePeriodSeconds": 30,
+    },
+    "core.Container": {"terminationMessagePath": "/dev/termination-log", "terminationMessagePolicy": "File"},
+    "core.ContainerPort": {"protocol": "TCP"},
+    "core.Probe": {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3},
+    "core.HTTPGetAction": {"path": "/", "scheme": "HTTP"},
+    "core.GRPCAction": {"service": ""},
+    "core.ObjectFieldSelector": {"apiVersion": "v1"},
+    "core.ResourceFieldSelector": {"divisor": "0"},
+    "core.FileKeySelector": {"optional": False},
+    "core.ConfigMapVolumeSource": _FILE_MODE,
+    "core.SecretVolumeSource": _FILE_MODE,
+    "core.DownwardAPIVolumeSource": _FILE_MODE,
+    "core.ProjectedVolumeSource": _FILE_MODE,
+    "core.ServiceAccountTokenProjection": {"expirationSeconds": 3600},
+    "core.HostPathVolumeSource": {"type": ""},
+    "core.PersistentVolumeClaimSpec": {"volumeMode": "Filesystem"},
+    "core.ISCSIVolumeSource": {"iscsiInterface": "default"},
+    "core.RBDVolumeSource": {"pool": "rbd", "user": "admin", "keyring": "/etc/ceph/keyring"},
+}
 
 
 @cache
@@ -86,7 +112,7 @@ def effective_spec(text: Object) -> Object:
     """Return a revision's spec without the parts that change no pod: defaults and a chart's version."""
     spec = mapping(without_version_labels(text).get("spec"))
     template = fold_aliases_unless_conflicting(mapping(spec.get("template")))
-    return {**spec, "template": without_pod_defaults(template)}
+    return {**spec, "template": _without_pod_defaults(template)}
 
 
 @memoize_by_value
@@ -133,3 +159,50 @@ def without_surge(value: Object, read_published: Callable[[], Object]) -> Object
     if is_rolled_out or at(read_published(), "spec", "strategy") == _ALL_AT_ONCE:
         return with_at(value, ("spec", "strategy"), _ALL_AT_ONCE)
     return value
+
+
+# Remove the values that the API server fills into a Deployment's pod template. It does so before the
+# controller hashes the template, so writing a default restarts nothing.
+
+
+def _without_pod_defaults(template: Object) -> Object:
+    return mapping(_strip(template, POD_TEMPLATE))
+
+
+def _strip(value: Json, type_: TypeRef) -> Json:
+    if isinstance(type_, str):
+        return value
+    shape, element = type_
+    if shape == "*":
+        return _strip(value, element)
+    if shape == "[]" and isinstance(value, list):
+        return [_strip(member, element) for member in value]
+    if shape != "struct" or not isinstance(value, dict):
+        return value
+    fields = core_types()[str(element)]
+    stripped = {name: _strip(part, fields.get(name, "raw")) for name, part in value.items()}
+    # Empty values go first: a struct that has nothing else may equal its default.
+    stripped = {name: part for name, part in stripped.items() if not _is_unset(part, fields.get(name, "raw"))}
+    defaults = _list_defaults(str(element), stripped)
+    return {name: part for name, part in stripped.items() if name not in defaults or part != defaults[name]}
+
+
+def _is_unset(value: Json, type_: TypeRef) -> bool:
+    return value is None or (type_, value) == ("s", "") or (type_[0], value) == ("[]", [])
+
+
+def _list_defaults(struct: str, value: Object) -> Object:
+    defaults = _DEFAULTS.get(struct, {})
+    if struct == "core.Container":
+        return {**defaults, "imagePullPolicy": _default_pull_policy(text(value.get("image")))}
+    if struct == "core.ImageVolumeSource":
+        return {"pullPolicy": _default_pull_policy(text(value.get("reference")))}
+    if struct == "core.Volume" and value.keys() == {"name", "emptyDir"}:
+        return {"emptyDir": {}}
+    return defaults
+
+
+def _default_pull_policy(image: str) -> str:
+    name, _, digest = image.partition("@")
+    _, _, tag = name.rpartition("/")[2].partition(":")
+    return "Always" if tag == "latest" or not (tag or digest) else "IfNotPresent"

@@ -1,13 +1,14 @@
 """Assemble the files of an installation from the settings and the cluster that the service will run in."""
 
 import posixpath
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
 from gitops_rollout import __version__
-from gitops_rollout.api.json_values import Object, at, sequence, text, with_at
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.api.text.wording import first_few
@@ -16,7 +17,6 @@ from gitops_rollout.errors import BadSettings
 from gitops_rollout.forge.code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.onboarding.deploy import service, shipped
-from gitops_rollout.onboarding.deploy.applied_kinds import list_resources, list_role_rules
 from gitops_rollout.onboarding.deploy.destination import choose_destination
 from gitops_rollout.onboarding.deploy.monitors import advise_on_labels, find_monitors
 from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, InstallPlan, SitePlan, digest_layout
@@ -58,6 +58,8 @@ _PLAN_LIMITS = {
     ForgeKind.GITHUB: "GitHub Free cannot protect a branch of a private repository. Check your plan first.",
     ForgeKind.GITLAB: "GitLab Free cannot require approvals. On that plan, set forge.independentApproval.",
 }
+_HARMLESS_WRITES = frozenset({"leases", "events", "tokenreviews", "subjectaccessreviews"})
+"""An endpoint picker needs these to elect a leader, and to protect its metrics."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -266,7 +268,7 @@ def _render_monitoring(site: _Site, source: SourceFiles | None, notes: Notes) ->
 
 def _find_applied_resources(sources: Sequence[Source], notes: Notes) -> list[str]:
     """Return the resources in the source that the service will apply, and its shipped roles lack."""
-    resources = service.find_ungranted("apply", list_resources(sources))
+    resources = service.find_ungranted("apply", _list_resources(sources))
     if resources:
         names = ", ".join(name.rstrip(".") for name in resources)
         notes.found.append(f"The source has {names}, so the service may write those in the whole cluster.")
@@ -275,7 +277,7 @@ def _find_applied_resources(sources: Sequence[Source], notes: Notes) -> list[str
 
 def _find_delegated_rules(sources: Sequence[Source], notes: Notes) -> list[Object]:
     """Return the permissions that the service needs in order to apply the source's roles."""
-    rules, powerful = list_role_rules(sources)
+    rules, powerful = _list_role_rules(sources)
     if rules:
         notes.found.append(
             "To apply the source's roles, the service gets their permissions in the whole cluster."
@@ -387,3 +389,58 @@ def _is_local(url: str) -> bool:
         return ip_address(host).is_loopback
     except ValueError:
         return host == "localhost" or url.startswith(("/", ".", "~", "file:"))
+
+
+def _list_resources(sources: Iterable[Source]) -> Set[str]:
+    """Return the resources of the pass-through objects, as `plural.group`."""
+    found = set()
+    for source in sources:
+        crds = (
+            at(source.passthrough[key].value, "spec")
+            for key in source.passthrough
+            if key.kind == "CustomResourceDefinition"
+        )
+        plurals = {
+            (text(at(crd, "group")), text(at(crd, "names", "kind"))): at(crd, "names", "plural")
+            for crd in crds
+        }
+        for key in source.passthrough:
+            found.add(f"{text(plurals.get((key.group, key.kind))) or _guess_plural(key.kind)}.{key.group}")
+    return found
+
+
+def _list_role_rules(sources: Iterable[Source]) -> tuple[list[Object], list[str]]:
+    """Return the rules of the source's roles, and the titles of the roles that are left out as too powerful.
+
+    The API server lets an account write or bind a role only if it has those permissions itself.
+    """
+    rules: list[Object] = []
+    powerful = []
+    for source in sources:
+        for key in sorted(key for key in source.passthrough if key.kind in ("Role", "ClusterRole")):
+            own = [mapping(rule) for rule in sequence(source.passthrough[key].value.get("rules"))]
+            if any(map(_is_powerful, own)):
+                powerful.append(f"{key.kind} {key.name}")
+                continue
+            for rule in own:
+                if rule not in rules:
+                    rules.append(rule)
+    return rules, powerful
+
+
+def _is_powerful(rule: Object) -> bool:
+    """Allow reading, apart from Secrets and connections to pods or nodes, and the writes of a picker."""
+    verbs, resources = ({*map(text, sequence(rule.get(field)))} for field in ("verbs", "resources"))
+    if any(name in ("*", "secrets") or "/" in name for name in resources):
+        return True
+    return not verbs <= {"get", "list", "watch"} and not resources <= _HARMLESS_WRITES
+
+
+def _guess_plural(kind: str) -> str:
+    """Follow the rule of CRD generators. `doctor` asks the cluster, and so reports an exception."""
+    name = kind.lower()
+    if re.search("[^aeiou]y$", name):
+        return f"{name[:-1]}ies"
+    if re.search("(ss|us|x|ch|sh)$", name):
+        return f"{name}es"
+    return name if name.endswith("s") else f"{name}s"

@@ -17,23 +17,95 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN, find_server_container
+from gitops_rollout.kinds.modelserving.revision.canonical_form import roles_by_name
 from gitops_rollout.kinds.observation.pod_labels import PodLabels
+from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.scrape_targets import (
-    DEFAULT_PORT,
-    ENGINE_MONITOR,
-    GRAPH_MONITOR,
-    ROUTER_MONITOR,
-    ScrapeTarget,
-    describe_deployment,
-    list_targets,
-)
 from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.onboarding.proposal.server_ports import find_port
 from gitops_rollout.onboarding.proposal.settings import Notes
+from gitops_rollout.revision.record import NO_INJECTION
+
+_ENGINE_MONITOR = "rollout-checks-kthena"
+_ROUTER_MONITOR = "rollout-checks-kthena-router"
+_GRAPH_MONITOR = "rollout-checks-dynamo"
+DEFAULT_PORT = 8000
+"""The port in deploy/checks/kthena."""
+_ROUTER_LABELS = {"app.kubernetes.io/component": "kthena-router"}
+_COMPONENT_TYPE = "nvidia.com/dynamo-component-type"
+_GRAPH_PORTS: dict[str, tuple[Json, ...]] = {
+    "frontend": ("http", 8000),
+    **dict.fromkeys(("worker", "prefill", "decode"), ("system", 9090)),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _ScrapeTarget:
+    """A group of pods that one of the shipped PodMonitors selects."""
+
+    monitor: str
+    title: str
+    namespace: str
+    pod: PodLabels
+    identity: Mapping[str, str]
+    """A regular expression for each label that tells these pods from others, in every revision."""
+    ports: tuple[Json, ...] = ()
+    """The names and numbers of the port with the metrics; empty if any port may be the one."""
+    engine_port: int | None = None
+
+
+def list_targets(known: ClusterFacts) -> Iterator[_ScrapeTarget]:
+    for key, manifest in known.workloads.items():
+        for pod in exposure_of(manifest, key, NO_INJECTION).pods:
+            component_type = text(pod.fixed.get(_COMPONENT_TYPE))
+            if pod.fixed.get(f"{LABEL_DOMAIN}/entry") == "true":
+                yield _describe_engine(key, manifest, pod)
+            elif ports := _GRAPH_PORTS.get(component_type):
+                identity = {_COMPONENT_TYPE: component_type}
+                yield _ScrapeTarget(_GRAPH_MONITOR, key.name, key.namespace, pod, identity, ports)
+    routers = {}
+    # A Deployment shows all labels of its pods, so it comes last.
+    for value in (*known.of_kind("Service"), *known.of_kind("Deployment")):
+        labels = mapping(at(value, "spec", "template", "metadata", "labels") or at(value, "spec", "selector"))
+        if _ROUTER_LABELS.items() <= labels.items():
+            routers[namespace_of(value)] = PodLabels(labels)
+    for namespace, pod in (routers or {"": PodLabels(_ROUTER_LABELS)}).items():
+        yield _ScrapeTarget(_ROUTER_MONITOR, "Kthena's router", namespace, pod, {})
+
+
+def _describe_engine(key: WorkloadKey, manifest: Object, pod: PodLabels) -> _ScrapeTarget:
+    role = text(pod.fixed.get(f"{LABEL_DOMAIN}/role"))
+    server = find_server_container(mapping(at(roles_by_name(manifest).get(role), "entryTemplate")))
+    port = find_port(server)
+    identity = {
+        f"{LABEL_DOMAIN}/name": f"(?:r[0-9a-f]{{10}}-)?{re.escape(key.name)}",
+        f"{LABEL_DOMAIN}/role": re.escape(role),
+    }
+    return _ScrapeTarget(
+        _ENGINE_MONITOR, key.name, key.namespace, pod, identity, _name_port(server, port), port
+    )
+
+
+def _describe_deployment(key: WorkloadKey, manifest: Object) -> _ScrapeTarget:
+    """Describe pods that need a monitor of their own, because no label is common to all such workloads."""
+    (pod,) = exposure_of(manifest, key, NO_INJECTION).pods
+    server = find_server_container(mapping(at(manifest, "spec", "template")))
+    port = find_port(server)
+    monitor = f"rollout-checks-{key.name}.{key.namespace}"
+    return _ScrapeTarget(monitor, key.name, key.namespace, pod, {}, _name_port(server, port), port)
+
+
+def _name_port(server: Object, port: int | None) -> tuple[Json, ...]:
+    """Return the number of the port with the metrics, and the names that the container gives it."""
+    number = port or DEFAULT_PORT
+    declared = sequence(server.get("ports"))
+    return number, *(at(entry, "name") for entry in declared if at(entry, "containerPort") == number)
+
 
 MONITOR_KINDS = ("PodMonitor", "ServiceMonitor")
 _REVISION_LABELS = ("gitops-rollout.io/revision", "gitops-rollout.io/role-revision")
-_SHIPPED = (ENGINE_MONITOR, ROUTER_MONITOR, GRAPH_MONITOR)
+_SHIPPED = (_ENGINE_MONITOR, _ROUTER_MONITOR, _GRAPH_MONITOR)
 _NAMESPACE = "__meta_kubernetes_namespace"
 _ANY = "[^;]*"
 
@@ -49,10 +121,10 @@ class _Scrape:
     ports: Sequence[Json]
     """Names and numbers of pod ports. None stands for any port."""
 
-    def selects(self, target: ScrapeTarget) -> bool:
+    def selects(self, target: _ScrapeTarget) -> bool:
         return _reaches(self.namespaces, target.namespace) and target.pod.may_match(self.selector)
 
-    def reads_port(self, target: ScrapeTarget) -> bool:
+    def reads_port(self, target: _ScrapeTarget) -> bool:
         return any(port is None or not target.ports or port in target.ports for port in self.ports)
 
 
@@ -61,7 +133,7 @@ def fit_monitor(name: str, known: ClusterFacts, notes: Notes) -> list[Json]:
     targets = [target for target in list_targets(known) if target.monitor == name]
     rules, scraped = _fit(targets, known, notes)
     unknown = {target.title for target in targets if target.engine_port is None and target not in scraped}
-    if name == ENGINE_MONITOR:
+    if name == _ENGINE_MONITOR:
         engines = f"{first_few(sorted(unknown))} and of " if unknown else ""
         notes.assumed.append(
             f"The engines of {engines}later ModelServings serve /metrics on port {DEFAULT_PORT}. "
@@ -74,7 +146,7 @@ def build_monitor(
     key: WorkloadKey, manifest: Object, known: ClusterFacts, notes: Notes, *, namespace: str
 ) -> Object | None:
     """Return one PodMonitor for all revisions of a Deployment; None if the user's monitors scrape it."""
-    target = describe_deployment(key, manifest)
+    target = _describe_deployment(key, manifest)
     rules, scraped = _fit([target], known, notes)
     if scraped:
         return None
@@ -92,12 +164,12 @@ def build_monitor(
 
 
 def _fit(
-    targets: Sequence[ScrapeTarget], known: ClusterFacts, notes: Notes
-) -> tuple[list[Json], list[ScrapeTarget]]:
+    targets: Sequence[_ScrapeTarget], known: ClusterFacts, notes: Notes
+) -> tuple[list[Json], list[_ScrapeTarget]]:
     """Return the relabelings for one monitor's targets, and the targets that the user's monitors scrape."""
     ours = {*_SHIPPED, *(target.monitor for target in targets)}
     rules: list[Json] = []
-    scraped: list[ScrapeTarget] = []
+    scraped: list[_ScrapeTarget] = []
     for scrape in _list_scrapes(known):
         selected = list(filter(scrape.selects, targets))
         covered = list(filter(scrape.reads_port, selected))
@@ -129,7 +201,7 @@ def find_monitors(known: ClusterFacts) -> list[Object]:
     """Return the monitors that checks read the workloads' pods through."""
     scrapes = list(_list_scrapes(known))
     found = {}
-    for target in (target for target in list_targets(known) if target.monitor != ROUTER_MONITOR):
+    for target in (target for target in list_targets(known) if target.monitor != _ROUTER_MONITOR):
         monitors = [
             scrape.monitor for scrape in scrapes if scrape.selects(target) and scrape.reads_port(target)
         ]
@@ -261,7 +333,7 @@ def _drop(
     return [*rules, {"action": "drop", **_matching(conditions)}]
 
 
-def _set_port(target: ScrapeTarget) -> Object:
+def _set_port(target: _ScrapeTarget) -> Object:
     conditions = [
         (_NAMESPACE, target.namespace),
         *((_meta_label(label), pattern) for label, pattern in target.identity.items()),

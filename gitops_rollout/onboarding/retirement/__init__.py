@@ -2,6 +2,6 @@
 
 Start at `retiring`, which plans that commit. `declarations` finds the file of a live sync object, `stopping`
 changes its manifest or `chart_templates` its template, and `bootstrap` writes the sync object that takes its
-place. `file_edits` collects the changes, and `waiters` finds the sync objects that they would block.
-`restoring` reverses them, and `return_cost` says what that would do to the pods.
+place. `file_edits` collects the changes. `restoring` reverses them, and `return_cost` says what that would do
+to the pods.
 """

@@ -3,8 +3,7 @@
 Start reading at `takeover`. It gets the sync objects' folders from `targets` and their objects from `builds`,
 lets `selection` and `separation` part the servers from other applications, and `charts` declare the releases.
 
-`chart_renderer` follows the Applications that a local chart renders, and `origins` decides how a ChartRelease
-names its Application.
+`chart_renderer` follows the Applications that a local chart renders.
 
 `overlays` reproduces a sync object's changes in a kustomize overlay. `deployed` narrows the survey of the
 repository to the deployed folders. `dependants` edits the objects that wait for an old owner.

@@ -12,9 +12,9 @@ clone and push nothing.
   folders that the aggregate kustomizations list. `shared_routes` removes the rules that were taken over, and
   `attached_policies` extends a gateway's policies to the generated routes.
 - Services: `service_publishing` writes the selectors that follow a rollout, and `service_move` moves those
-  Services to their own folder. `service_monitors` prevents double scrapes.
-- Other rewrites: `autoscalers` points autoscalers at the current object, and `kept_fields` defers edits.
-  `rendered_origins` stops a HelmRelease or Application whose chart the pipeline renders.
+  Services to their own folder.
+- Other rewrites: `autoscalers` points autoscalers at the current object. `rendered_origins` stops a
+  HelmRelease or Application whose chart the pipeline renders.
 - Becoming a workload and back: `new_kinds` moves an object into a workload's folder, and `opted_out` out of
   it. `running_templates` then avoids a restart. `unknown_kinds` leaves another build's workloads alone.
 - Flux's variables: `open_variables` withholds an object from a sync that would not substitute them.

@@ -1,4 +1,4 @@
-"""Publish the users' Services that follow a rollout, each with the selector that its workload's state gives.
+"""Publish the users' objects that follow a rollout: Services' selectors, and the fields that revisions keep.
 
 A rewritten Service names its workload in an annotation. A pass that skips that workload keeps the published
 selector, and so need not read its state.
@@ -6,10 +6,10 @@ selector, and so need not read its state.
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 
-from gitops_rollout.api.json_values import Object, at, mapping, text, with_at
+from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.documents.emit import emit
@@ -17,19 +17,22 @@ from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spe
 from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import address_path
+from gitops_rollout.passthrough.edits.finder import key_of_kept
+from gitops_rollout.passthrough.edits.keys import with_published_keys
 from gitops_rollout.passthrough.reference_index import parse_object
-from gitops_rollout.reconcile.objects.kept_fields import KeptFields, with_kept_fields
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, without_followed_selector
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.kept_fields import KeptField
+from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
 from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic.selected_revisions import published_selectors
+from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.rollout.traffic.selected_revisions import list_published_fields, published_selectors
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey
 
 _Followed = tuple[WorkloadKey, Object]
 """The workload that a Service follows, and the selector that it gets."""
+_Fields = Mapping[ObjectKey, list[KeptField]]
 
 
 @dataclass(frozen=True)
@@ -135,8 +138,8 @@ class ServiceRewriter:
         }
 
     @cached_property
-    def _kept(self) -> KeptFields:
-        return KeptFields(self.snapshot, self.planned)
+    def _kept(self) -> _KeptFields:
+        return _KeptFields(self.snapshot, self.planned)
 
     def _rewrite_object(self, passthrough: PassThrough, written: PassThroughObject) -> PassThroughObject:
         if (written.group, written.kind) != ("", "Service"):
@@ -176,7 +179,7 @@ class ServiceRewriter:
 def _apply_changes(written: Object, fields: Iterable[KeptField], followed: _Followed | None) -> Object:
     if is_encrypted(written):
         return written
-    rewritten = with_kept_fields(written, fields)
+    rewritten = _with_kept_fields(written, fields)
     if followed is not None:
         key, selector = followed
         rewritten = with_at(rewritten, ("spec", "selector"), selector)
@@ -202,3 +205,95 @@ def _emit_service(as_json: str) -> bytes:
 def _follow_selector(written: PassThroughObject, key: WorkloadKey, selector_json: str) -> PassThroughObject:
     """Rewrite only a Service's selector. While its rollout waits, every pass writes the same one."""
     return _with_changes(written, (), (key, json.loads(selector_json)))
+
+
+@dataclass(frozen=True)
+class _KeptFields:
+    """The kept fields of all workloads after one pass."""
+
+    snapshot: Snapshot
+    planned: Mapping[WorkloadKey, State | None]
+    _stored: dict[str, _Fields] = field(default_factory=dict)
+    """Those of the workloads that the pass did not plan, by namespace."""
+
+    def find(self, key: ObjectKey, *, is_edited: bool = False) -> list[KeptField]:
+        """Only an object that differs from its published version is worth reading the other workloads."""
+        fields = self._planned.get(key, [])
+        edits = self.snapshot.passthrough.edits
+        if not is_edited and key not in edits.get(key.namespace, ()):
+            return fields
+        for namespace in sorted({key.namespace, *(name for name in edits if key in edits[name])}):
+            if namespace not in self._stored:
+                self._stored[namespace] = _index(self._read_states(namespace))
+            fields = fields + self._stored[namespace].get(key, [])
+        return fields
+
+    def rewrite(self, written: PassThroughObject) -> PassThroughObject:
+        key = ObjectKey(written.namespace, written.group, written.kind, written.name)
+        if not (fields := self.find(key)):
+            return written
+        published = read_published(self.snapshot.passthrough, key)
+        if any(kept.keeping is Keeping.ENCRYPTED for kept in fields):
+            return replace(written, raw=published or written.raw)
+        value = parse_object(written.raw)
+        if keys := [name for kept in fields if kept.keeping is Keeping.KEYS for name in sequence(kept.value)]:
+            value = with_published_keys(value, parse_object(published), keys)
+        else:
+            value = with_source_spec(_with_kept_fields(value, fields), value)
+        return replace(written, raw=emit(value).encode())
+
+    def switch_retained(self) -> Iterable[tuple[str, bytes]]:
+        """Yield the files, other than Services, that an abort switches back without reading the source."""
+        keys = {
+            key_of_kept(workload.namespace, kept)
+            for workload, state in self.planned.items()
+            for kept in (state.kept if state else ())
+            if kept.keeping is Keeping.EXCLUSIVE and kept.kind != "Service"
+        }
+        for key in sorted(keys) if self.snapshot.source.repository_error else ():
+            folder, _, name = object_path(key).rpartition("/")
+            published = parse_object(self.snapshot.output.listing(folder).files.get(name, b""))
+            written = restore_source_spec(published)
+            value = _with_kept_fields(written, self.find(key, is_edited=True))
+            if published and value.get("spec") != published.get("spec"):
+                yield object_path(key), emit(with_source_spec(value, written)).encode()
+
+    @cached_property
+    def _planned(self) -> _Fields:
+        return _index(sorted(self.planned.items()))
+
+    def _read_states(self, namespace: str) -> Iterable[tuple[WorkloadKey, State | None]]:
+        snapshot = self.snapshot
+        planned = {key.name for key in self.planned if key.namespace == namespace}
+        for folder in snapshot.output.workload_trees:
+            if folder[0] != namespace or folder[1] in planned:
+                continue
+            if b"\n  kept:" in dict(snapshot.output.files(*folder, (NAME,))).get(NAME, b""):
+                keys = (WorkloadKey(namespace, kind, folder[1]) for kind in snapshot.source.kinds)
+                yield from (
+                    (key, read_intact_state(snapshot, key)) for key in keys if key in snapshot.workload_kinds
+                )
+
+
+def _index(states: Iterable[tuple[WorkloadKey, State | None]]) -> _Fields:
+    fields: dict[ObjectKey, list[KeptField]] = {}
+    for key, state in states:
+        for kept in list_published_fields(state) if state else ():
+            fields.setdefault(key_of_kept(key.namespace, kept), []).append(kept)
+    return fields
+
+
+def _with_kept_fields(value: Object, fields: Iterable[KeptField]) -> Object:
+    """If several revisions keep one field, a policy's rules add up. Otherwise the first wins."""
+    written: set[str] = set()
+    for kept in fields:
+        path = ("spec", kept.field)
+        if kept.field not in written:
+            value = with_at(value, path, kept.value)
+        elif kept.field in ("ingress", "egress", "rules") and at(value, "spec", "action") != "DENY":
+            rules = sequence(at(value, *path))
+            value = with_at(
+                value, path, [*rules, *(rule for rule in sequence(kept.value) if rule not in rules)]
+            )
+        written.add(kept.field)
+    return value

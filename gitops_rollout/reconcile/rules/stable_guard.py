@@ -1,4 +1,4 @@
-"""Hold a rollout that would take away pods of stable which nothing can replace.
+"""Hold a rollout that would take irreplaceable pods from stable, and warn of addresses that a rename removes.
 
 That is so if an object selects only those pods, or if stable could not grow again in an abort. Both depend on
 the revision that is offered and on the name of its object, so the workload is planned first, and planned
@@ -6,24 +6,27 @@ again with the hold if there is a reason for one. The same look at the senders g
 and the ways in that bypass a generated route.
 """
 
-from collections.abc import Callable, Iterable
+import json
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import TargetUse
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.senders import LiveSenders
+from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.passthrough.bypasses import warn_of_bypasses
 from gitops_rollout.passthrough.deployment_names import find_targeting
-from gitops_rollout.passthrough.followed_services import forecast_under, list_addresses
+from gitops_rollout.passthrough.followed_services import describe_keeping, forecast_under, list_addresses
 from gitops_rollout.passthrough.selectors import Stranded
-from gitops_rollout.passthrough.stale_selectors import StaleSelector
-from gitops_rollout.passthrough.ways_in import InboundFinder
-from gitops_rollout.reconcile.rules.generated_hosts import warn_of_generated_hosts
+from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED, StaleSelector
+from gitops_rollout.passthrough.ways_in import InboundFinder, is_kept_by_user
 from gitops_rollout.reconcile.rules.growth import find_stalled_objects, growth_record_of
-from gitops_rollout.reconcile.rules.lost_addresses import warn_of_lost_addresses
 from gitops_rollout.reconcile.rules.stranded_senders import (
     build_finder,
     check_senders,
@@ -35,11 +38,14 @@ from gitops_rollout.rollout.plan import Plan
 from gitops_rollout.rollout.state.gate import targets_former_stable
 from gitops_rollout.rollout.state.inputs import PlanInput
 from gitops_rollout.rollout.state.model import State
+from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.rollout.strategies.parallel import sizing
 from gitops_rollout.rollout.strategies.traits import strategy_traits
 from gitops_rollout.rollout.traffic.routing import wanted_route
+from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 SELECTORS_UNCHECKED = "SELECTORS_UNCHECKED"
+_API_VERSIONS = {"Ingress": "networking.k8s.io/v1", "VirtualService": "networking.istio.io/v1beta1"}
 
 
 def guard_stable(
@@ -64,10 +70,10 @@ def guard_stable(
         planned = _guard_rollout(snapshot, inputs, found, observer, replan)
     elif state.candidate:
         planned = _guard_abort(snapshot, inputs, found, observer, replan)
-    notes = list(warn_of_lost_addresses(snapshot.source, kind, inputs.key, planned, found.finder))
+    notes = list(_warn_of_lost_addresses(snapshot.source, kind, inputs.key, planned, found.finder))
     notes += warn_of_bypasses(_with_future_services(snapshot, found), inputs.key, found.serving)
     if observer is not None and state.offered:
-        notes += warn_of_generated_hosts(state, found.finder, observer)
+        notes += _warn_of_generated_hosts(state, found.finder, observer)
     if live.unreadable_elsewhere and found.serving.generated:
         notes.append(_warn_unchecked(live.unreadable_elsewhere, "other namespaces"))
     return replace(planned, notes=(*planned.notes, *notes), targets=found.targets)
@@ -196,3 +202,67 @@ def _warn_unchecked(kinds: Iterable[str], place: str) -> Problem:
         "selects only the old pods, or grant the permission"
     )
     return Problem(code=SELECTORS_UNCHECKED, message=message)
+
+
+# Warn of the hosts that a controller serves for a workload's original object, and that go with it. Dynamo's
+# operator can be set to give every frontend an Ingress or a VirtualService, which no spec shows. The rollout
+# is not held, because an ingress controller may refuse a second Ingress while the first exists.
+
+
+def _warn_of_generated_hosts(
+    state: State, finder: InboundFinder, observer: ClusterReader
+) -> Iterator[Problem]:
+    """Yield a warning for each such host that none of the user's own objects serves."""
+    addresses = {service.name for service in state.followed_services if service.owned}
+    if not addresses:
+        return
+    kinds = (*_API_VERSIONS, "HTTPRoute")
+    kept = {host for index in finder.indexes for _, route in index.of_kind(kinds) for host in _hosts(route)}
+    for kind, api_version in _API_VERSIONS.items():
+        listed = observer.list_if_allowed(api_version, kind, finder.namespace)
+        for live in () if isinstance(listed, Unreadable) else listed:
+            name = text(at(live, "metadata", "name"))
+            if name in addresses and not is_kept_by_user(live) and (lost := _hosts(live) - kept):
+                message = (
+                    f"the operator's {kind} {name} serves {', '.join(sorted(lost))}, and is deleted when "
+                    f"this rollout completes. Commit your own {kind} for that host under another name, and "
+                    f"point it at Service {name}, which stays"
+                )
+                yield Problem(code=GRAPH_RENAMED, message=message)
+
+
+def _hosts(route: Object) -> set[str]:
+    by_rule = (at(rule, "host") for rule in sequence(at(route, "spec", "rules")))
+    listed = (*sequence(at(route, "spec", "hosts")), *sequence(at(route, "spec", "hostnames")))
+    return {text(host) for host in (*by_rule, *listed) if host}
+
+
+def _warn_of_lost_addresses(
+    source: Source, kind: Kind, key: WorkloadKey, plan: Plan, finder: InboundFinder
+) -> Iterator[Problem]:
+    """Yield a warning for each object that still uses the Service of the workload's original object."""
+    state = plan.state
+    stable = plan.history.get(state.stable)
+    if stable is None or not state.graphs or source.partly_unreadable:
+        return
+    for name, component in list_addresses(kind, key, stable.text).items():
+        written = ObjectKey(key.namespace, "", "Service", name)
+        is_kept = name in finder.followed or any(
+            written in index.references.objects for index in finder.indexes
+        )
+        endpoint = kind.endpoint(stable.text, key.name, component)
+        if is_kept or endpoint is None or graphs.graph_name_of(state, stable.id, component) == key.name:
+            continue
+        service: Object = {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": name, "namespace": key.namespace},
+            "spec": {"selector": {**endpoint.labels}, "ports": [*endpoint.service_ports]},
+        }
+        remedy = f"Commit this Service, which then follows the serving revision: {json.dumps(service)}"
+        if finder.gateway is None or not source.publishes_passthrough:
+            remedy = describe_keeping(name)
+        for way in {way.origin: way for way in finder.to([("Service", name)], are_removed=True)}.values():
+            if way.percent:
+                message = f"{way.name} {way.action}, which an earlier rollout of {key.name} removed. {remedy}"
+                yield way.problem(GRAPH_RENAMED, message)

@@ -2,8 +2,8 @@
 
 Start with `model`, which defines the content of `rollout.yaml`; `rollout_file` parses and serializes it, and
 `format_version` numbers its format. `inputs` holds the planner's inputs, and `builder` the state under
-construction, with its typed `changes`. `gate` defines gates and steps, `facts` the cluster observations, and
-`partition_math` the arithmetic of steps.
+construction. `gate` defines gates and steps, `facts` the cluster observations, and `partition_math` the
+arithmetic of steps.
 
 The other modules each cover one part of the state:
 

@@ -1,7 +1,7 @@
 """The immutable builder that the planning phases pass from one to the next."""
 
 from dataclasses import dataclass, field, replace
-from typing import Unpack
+from typing import TypedDict, Unpack
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy
@@ -10,15 +10,24 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.revision.history import History
 from gitops_rollout.revision.record import Revision
+from gitops_rollout.rollout.state import approvals, model
 from gitops_rollout.rollout.state.abort import Abort, Cause, write_abort, write_cause, write_wait
 from gitops_rollout.rollout.state.approvals import Approval, Approvals
-from gitops_rollout.rollout.state.changes import PostponementChanges, PublishedChanges, StateChanges
+from gitops_rollout.rollout.state.autoscaling import Autoscaling
 from gitops_rollout.rollout.state.check_verdict import CheckVerdict
 from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.rollout.state.kept_fields import KeptField
+from gitops_rollout.rollout.state.load_test_record import LoadTest
 from gitops_rollout.rollout.state.model import Published, State, encode_partition
 from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.rollout.state.planned_counts import PlannedCount
+from gitops_rollout.rollout.state.postponement import Postponement
+from gitops_rollout.rollout.state.quiet_steps import QuietStep
 from gitops_rollout.rollout.state.room_use import NO_ROOM_USE, RoomUse
+from gitops_rollout.rollout.state.router_bindings import Bindings, RouterPolicy
+from gitops_rollout.rollout.state.stable_answers import StableAnswers
 from gitops_rollout.rollout.state.time_limits import TimeLimits
+from gitops_rollout.rollout.state.veto import Veto, VetoedOffer
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,11 +63,11 @@ class PlanBuilder:
         """Add a message for the user. Notes never affect a decision."""
         return replace(self, notes=(*self.notes, Problem(code=code, message=message)))
 
-    def with_state(self, **changes: Unpack[StateChanges]) -> PlanBuilder:
+    def with_state(self, **changes: Unpack[_StateChanges]) -> PlanBuilder:
         """Replace fields of the state."""
         return replace(self, state=replace(self.state, **changes))
 
-    def with_published(self, **changes: Unpack[PublishedChanges]) -> PlanBuilder:
+    def with_published(self, **changes: Unpack[_PublishedChanges]) -> PlanBuilder:
         """Replace fields of `state.published`. A new weight ends a diversion."""
         if "weight" in changes:
             changes.setdefault("diverted", 0)
@@ -78,7 +87,7 @@ class PlanBuilder:
         """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""
         return self.with_state(format=FORMAT, formerSizes=False) if self.state.has_former_sizes else self
 
-    def with_postponement(self, **changes: Unpack[PostponementChanges]) -> PlanBuilder:
+    def with_postponement(self, **changes: Unpack[_PostponementChanges]) -> PlanBuilder:
         """Replace fields of `state.postponed`, if the rollout has that record."""
         record = self.state.postponed
         return self.with_state(postponed=replace(record, **changes)) if record else self
@@ -204,3 +213,85 @@ def end_attempt(builder: PlanBuilder) -> PlanBuilder:
     builder = builder.revoke_approvals().with_state(offered=None, attempt=builder.state.attempt + 1)
     builder = builder.with_state(lostStable=False, hungStable={}, vetoedOffer=None)
     return replace(builder.with_published(step=None, diverted=0), approved=None)
+
+
+class _StateChanges(TypedDict, total=False):
+    format: int
+    workload: model.Identity
+    accepted: model.Accepted
+    stable: str
+    candidate: str | None
+    offered: str | None
+    attempt: int
+    published: model.Published
+    rejected: model.Rejected | None
+    held: model.Held | None
+    withdraw: model.Withdraw | None
+    routed: model.Routed | None
+    graphs: tuple[model.Graph, ...]
+    routerPolicy: RouterPolicy | None
+    bindings: Bindings | None
+    since: model.Since
+    health: model.Health | None
+    baselines: tuple[model.Baseline, ...]
+    stables: tuple[str, ...]
+    turns: int
+    released: tuple[str, ...]
+    orphans: dict[str, Object]
+    verdicts: tuple[CheckVerdict, ...]
+    resumed: int | None
+    unparked: bool
+    autoscaling: Autoscaling | None
+    planned: dict[str, dict[str, PlannedCount]]
+    immediate: int | None
+    promoted: approvals.Promotion | None
+    stableAnswers: tuple[StableAnswers, ...]
+    quietSteps: tuple[QuietStep, ...]
+    loadTests: tuple[LoadTest, ...]
+    undecided: tuple[CheckVerdict, ...]
+    approvedOnce: approvals.RolloutApproval | None
+    superseded: int | None
+    rewound: int | None
+    changedVectors: int | None
+    changedAnswers: CheckVerdict | None
+    formerSizes: bool
+    postponed: Postponement | None
+    deadlines: dict[str, int]
+    origin: model.Origin | None
+    forced: int | None
+    selectedAlone: int | None
+    affectsClients: str | None
+    waking: int | None
+    earlyTraffic: dict[str, int]
+    brokenStable: bool
+    lostStable: bool
+    hungStable: dict[str, int]
+    kept: tuple[KeptField, ...]
+    queued: tuple[model.Origin, ...]
+    vetoes: tuple[Veto, ...]
+    vetoedOffer: VetoedOffer | None
+    unplacedStable: dict[str, int]
+
+
+class _PublishedChanges(TypedDict, total=False):
+    partition: model.StoredPartition | None
+    lowest: model.StoredPartition | None
+    step: str | None
+    split: int | None
+    header: bool | None
+    weight: int | None
+    emptied: bool
+    failing: bool
+    awaitsPods: bool
+    diverted: int
+    groups: int
+    goal: dict[str, int] | None
+
+
+class _PostponementChanges(TypedDict, total=False):
+    attempt: int
+    queuedAt: str | None
+    retryAt: str | None
+    steps: tuple[str, ...]
+    once: bool
+    causedOutage: bool

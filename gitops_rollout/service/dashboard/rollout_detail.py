@@ -1,6 +1,8 @@
 """Read the data for the page of one rollout from the output branch: steps, timeline, revisions and events."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from itertools import groupby
 
 from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Object
@@ -10,7 +12,7 @@ from gitops_rollout.diff.revisions import compare_revisions
 from gitops_rollout.history.events import Event, read_events
 from gitops_rollout.history.latest_attempt import Attempt, find_latest_attempt
 from gitops_rollout.history.output_history import OutputHistory, read_recorded_workload
-from gitops_rollout.history.rollout_timeline import read_rollout_timeline
+from gitops_rollout.history.rollout_timeline import IDLE, read_rollout_timeline
 from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.report.json_output import history_json
 from gitops_rollout.revision.describe import describe_revisions
@@ -21,11 +23,12 @@ from gitops_rollout.rollout.state.model import State
 from gitops_rollout.rollout.state.phase import RolloutPhase
 from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.service.dashboard.pages import render_page
-from gitops_rollout.service.dashboard.timeline_chart import build_timeline_chart
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
+from gitops_rollout.timeline.rows import Timeline, TimelineRow
 
 _MAX_EVENTS = 30
 DONE, NOW, NEXT = "done", "now", "next"
+_MAX_COLUMNS = 24
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +88,7 @@ def read_rollout_detail(
     kind = profile.under(state.strategy)
     old, new = compared or _default_comparison(published, forward=forward)
     names = describe_revisions(published.history, [revision.id for revision in published.history])
-    chart = build_timeline_chart(read_rollout_timeline(output_history, key))
+    chart = _build_timeline_chart(read_rollout_timeline(output_history, key))
     states = (version.file.state for version in location.versions(output_history.head) if version.file)
     attempt = find_latest_attempt(profile, published, states)
     return RolloutDetail(
@@ -139,4 +142,51 @@ def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:
             DONE if index <= reached else NOW if index == reached + 1 else NEXT,
         )
         for index, step in enumerate(steps)
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class _Column:
+    """The pods and the traffic percentage that one commit published, by revision."""
+
+    label: str
+    at: int
+    pods: Mapping[str, int]
+    traffic: Mapping[str, int]
+
+
+@dataclass(frozen=True, slots=True)
+class _TimelineChart:
+    """The columns of a rollout, oldest first."""
+
+    columns: tuple[_Column, ...]
+    roles: Mapping[str, str]
+    """Revision → `stable` for the one that ran before, `candidate` for the newest, otherwise `other`."""
+
+    @property
+    def most_pods(self) -> int:
+        return max(sum(column.pods.values()) for column in self.columns)
+
+
+def _build_timeline_chart(timeline: Timeline) -> _TimelineChart | None:
+    """Return the chart of a timeline, or None if it involves only one revision."""
+    if len(timeline.revisions) < 2:
+        return None
+    # A merged gate changes the rollout's state only with the service's next commit.
+    columns = (_column(row) for row in timeline.rows if not row.merged_gate)
+    changes = [next(same) for _, same in groupby(columns, lambda new: (new.label, new.pods, new.traffic))]
+    # Of the commits before the first step, only the last is of interest.
+    while changes[1:] and changes[0].label == changes[1].label == IDLE:
+        del changes[0]
+    first, *others, last = timeline.revisions
+    roles = {first: "stable", **dict.fromkeys(others, "other"), last: "candidate"}
+    return _TimelineChart(tuple(changes[-_MAX_COLUMNS:]), roles)
+
+
+def _column(row: TimelineRow) -> _Column:
+    return _Column(
+        row.action,
+        int(row.now.timestamp()),
+        {name: count.existing for name, count in row.replicas.items() if count.existing},
+        {name: round(100 * share) for name, share in row.plain_traffic.items()},
     )

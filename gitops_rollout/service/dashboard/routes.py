@@ -5,28 +5,33 @@ rollout are read on request from the output branch, at the commit that the last 
 cached reads of the cluster and of Prometheus.
 """
 
-from collections.abc import Callable, Mapping
+import asyncio
+import json
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import asdict, dataclass
+from functools import cache
+from typing import Any
 
+from pydantic import TypeAdapter
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, JSONResponse, Response, StreamingResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from gitops_rollout import __version__
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
 from gitops_rollout.api.json_values import Object, parse_natural
 from gitops_rollout.errors import Refused, RolloutError
+from gitops_rollout.history.events import Event
 from gitops_rollout.history.output_history import OutputHistory
 from gitops_rollout.report.json_output import impact_json
 from gitops_rollout.report.reasons import Reason
-from gitops_rollout.service.dashboard.event_stream import stream_changes
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
-from gitops_rollout.service.dashboard.openapi import openapi_document
 from gitops_rollout.service.dashboard.overview import Filter, build_overview, group_rows
 from gitops_rollout.service.dashboard.pages import render_page
-from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, read_rollout_detail
+from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, Stage, read_rollout_detail
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
@@ -43,6 +48,25 @@ SECURITY_HEADERS = {
     "Cache-Control": "no-store",
 }
 """Security headers. Pages show untrusted text from specs, which must never run as a script."""
+_POLL_SECONDS = 1.0
+_KEEPALIVE_POLLS = 15
+"""After this many polls without a change, a comment is sent to keep the connection open."""
+_PATH_PARAMETERS = ("pipeline", "namespace", "kind", "name")
+_FAILURE_FIELDS = (
+    "pipeline",
+    "component",
+    "code",
+    "message",
+    "file",
+    "path",
+    "namespace",
+    "workload",
+    "since",
+)
+_REVISION_PARAMETER = {
+    "description": "A revision to compare; by default stable and the new or else the previous one",
+    "schema": {"type": "string"},
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +136,7 @@ class Dashboard:
     def events(self, request: Request) -> Response:
         """Stream the board's changes as server-sent events, resuming after `Last-Event-ID`."""
         since = request.headers.get("last-event-id", "")
-        changes = stream_changes(self.board, parse_natural(since), request.scope.get(STILL_AUTHORIZED))
+        changes = _stream_changes(self.board, parse_natural(since), request.scope.get(STILL_AUTHORIZED))
         return StreamingResponse(changes, media_type="text/event-stream", headers=SECURITY_HEADERS)
 
     def list_json(self, _request: Request) -> Response:
@@ -142,7 +166,7 @@ class Dashboard:
         ]
 
     def openapi_json(self, _request: Request) -> Response:
-        return _json_response(openapi_document())
+        return _json_response(_openapi_document())
 
     def _rows(self) -> tuple[Row, ...]:
         return self.board.sorted_rows(self.live.observed_rows([*self.board.heads]) if self.live else None)
@@ -212,3 +236,125 @@ def _detail_json(details: RolloutDetail | None) -> dict[str, object]:
         "events": [event.to_json() for event in details.events],
         "comparison": compared,
     }
+
+
+# Server-sent events that tell an open dashboard page to refresh. The stream polls the version of the
+# `StatusBoard`. An event carries only the paths of the rollouts that changed, not their data.
+
+
+def _stream_changes(
+    board: StatusBoard, since: int | None, authorized: Callable[[], bool] | None = None
+) -> AsyncIterator[str]:
+    """Yield an event for each change after `since` (None: from now on), until the token is revoked."""
+    # Read the version before the response starts: a generator would read it after the headers are sent,
+    # and miss a change in between.
+    return _events_after(board, board.version if since is None else min(since, board.version), authorized)
+
+
+async def _events_after(
+    board: StatusBoard, sent_version: int, authorized: Callable[[], bool] | None
+) -> AsyncIterator[str]:
+    yield f"retry: 3000\nid: {sent_version}\n\n"
+    idle = 0
+    while authorized is None or authorized():
+        if board.version == sent_version:
+            idle += 1
+            if idle % _KEEPALIVE_POLLS == 0:
+                yield ": nothing new\n\n"
+            await asyncio.sleep(_POLL_SECONDS)
+            continue
+        idle, newest = 0, board.version
+        changed_paths = sorted({path for version, path in tuple(board.changes) if version > sent_version})
+        sent_version = newest
+        yield f"id: {sent_version}\nevent: changed\ndata: {json.dumps(changed_paths)}\n\n"
+
+
+# The OpenAPI description of the dashboard's JSON API. The schemas of rollouts, steps, events and series are
+# generated from their dataclasses.
+
+
+@cache
+def _openapi_document() -> dict[str, Any]:
+    """Build the document served at /api/v1/openapi.json."""
+    nonempty = {"type": "string", "minLength": 1}
+    return {
+        "openapi": "3.1.0",
+        "info": {"title": "gitops-rollout", "version": __version__, "license": {"name": "Apache-2.0"}},
+        "paths": {
+            "/api/v1/rollouts": {"get": _get_operation("Every rollout, blocked ones first", "Rollouts")},
+            "/api/v1/rollouts/{pipeline}/{namespace}/{kind}/{name}": {
+                "get": _get_operation(
+                    "One rollout: its steps, revisions, events, pods and check series", "Detail"
+                ),
+                "parameters": [
+                    *(
+                        {"name": name, "in": "path", "required": True, "schema": nonempty}
+                        for name in _PATH_PARAMETERS
+                    ),
+                    *({"name": name, "in": "query", **_REVISION_PARAMETER} for name in ("from", "to")),
+                ],
+            },
+        },
+        "components": {
+            "schemas": _schemas(),
+            "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
+        },
+        "security": [{}, {"token": []}],
+    }
+
+
+def _schemas() -> dict[str, Any]:
+    schemas: dict[str, Any] = {
+        "Error": _object({"error": {"type": "string"}}),
+        "Failure": _object({name: {"type": "string"} for name in _FAILURE_FIELDS}),
+        "Revision": _object(
+            {
+                "revision": {"type": "string"},
+                "number": {"type": "integer"},
+                "digest": {"type": "string"},
+                "commit": {"type": "string"},
+                "role": {"type": "string"},
+                "object": {"type": "string"},
+            }
+        ),
+    }
+    for name, model in (("Rollout", Row), ("Step", Stage), ("Event", Event), ("CheckSeries", CheckSeries)):
+        schema = TypeAdapter(model).json_schema(ref_template="#/components/schemas/{model}")
+        schemas |= schema.pop("$defs", {})
+        schemas[name] = schema
+    schemas["Rollout"]["properties"]["href"] = {"type": "string"}
+    schemas["Rollout"]["required"].append("href")
+    strings = {"type": "object", "additionalProperties": {"type": "string"}}
+    listed = {"version": {"type": "integer"}, "failing": strings, "rollouts": _array_of("Rollout")}
+    schemas["Rollouts"] = _object({**listed, "failures": _array_of("Failure")})
+    detail = {"steps": _array_of("Step"), "revisions": _array_of("Revision"), "events": _array_of("Event")}
+    detail |= {"failures": _array_of("Failure"), "series": _array_of("CheckSeries")}
+    detail |= {name: schemas["Rollout"]["properties"].pop(name) for name in ("pods", "output")}
+    compared = {"type": ["object", "null"], "description": "The changes from revision `from` to `to`"}
+    schemas["Detail"] = {"allOf": [_ref("Rollout"), _object({**detail, "comparison": compared})]}
+    return schemas
+
+
+def _get_operation(summary: str, schema_name: str) -> dict[str, Any]:
+    errors = {
+        str(status): {"description": why, "content": {"application/json": {"schema": _ref("Error")}}}
+        for status, why in (
+            (401, "A token is required"),
+            (404, "There is no such rollout or revision"),
+            (503, "The output branch cannot be read"),
+        )
+    }
+    success = {"description": summary, "content": {"application/json": {"schema": _ref(schema_name)}}}
+    return {"summary": summary, "responses": {"200": success, **errors}}
+
+
+def _object(properties: dict[str, Any]) -> dict[str, Any]:
+    return {"type": "object", "properties": properties, "required": [*properties]}
+
+
+def _ref(name: str) -> dict[str, Any]:
+    return {"$ref": f"#/components/schemas/{name}"}
+
+
+def _array_of(name: str) -> dict[str, Any]:
+    return {"type": "array", "items": _ref(name)}

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from gitops_rollout.api.json_values import Json, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import Hooks
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.masking import MASK, mask_text
@@ -19,7 +19,6 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.documents.load import Limits
 from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
-from gitops_rollout.source.helm.aliases import check_aliases
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import (
     list_builtin_kinds,
@@ -45,6 +44,15 @@ _MAX_MESSAGE_LENGTH = 600
 _SHORTEST_SECRET = 4
 _SCHEMA = "values.schema.json"
 _OWN_REFERENCE = re.compile(r"#|https?://json-schema\.org/(draft[-/][-\d]+/)?schema#?$")
+_RANGE_CHECK: Chart = {
+    "Chart.yaml": b"{apiVersion: v2, name: range-check, version: 0.0.0}",
+    "templates/check.yaml": (
+        b"{{ $found := false }}"
+        b"{{ range .Values.versions }}{{ $found = or $found (semverCompare $.Values.wanted .) }}{{ end }}"
+        b'{{ if not $found }}{{ fail "" }}{{ end }}'
+    ),
+}
+"""A chart that fails unless one of `versions` is in the range `wanted`, as helm reads ranges."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +69,7 @@ class Rendering:
         """Return the objects to publish, and warnings. Raises NotRendered."""
         chart, warnings = _without_remote_schemas(given.chart)
         given = replace(given, chart=chart)
-        check_aliases(self.helm, self.release, chart)
+        _check_aliases(self.helm, self.release, chart)
         kinds = select_builtin_kinds(given, self.release.spec, partial(self._render_with_apis, given))
         objects, more = self._with_apis(kinds)._render_checked(given)
         return objects, [*warnings, *more]
@@ -286,3 +294,47 @@ def _find_secrets(value: Json, *, is_secret: bool = False) -> Iterator[str]:
     for key, member in mapping(value).items():
         is_secret_key = re.search(r"(?i)secret|credential|passw|token$|auth$|key$", key) is not None
         yield from _find_secrets(member, is_secret=is_secret or is_secret_key)
+
+
+# Refuse a chart in which helm would ignore the alias of a dependency. helm applies an alias only to a
+# subchart whose version is in the dependency's range. Otherwise it renders the subchart under its own name,
+# without the alias's values or condition, and reports nothing. A new version of the subchart alone would then
+# replace its workloads.
+#
+# Problem code: HELM_FAILED.
+
+
+def _check_aliases(helm: HelmRunner, release: Release, chart: Chart) -> None:
+    """Raise NotRendered unless each aliased dependency has a subchart in its range of versions."""
+    for dependency, versions in _list_aliased(chart):
+        wanted = _read_version(dependency)
+        if wanted in versions:
+            continue
+        values = json.dumps({"wanted": wanted, "versions": versions}).encode()
+        try:
+            helm.template(release, ChartInput(_RANGE_CHECK, [values]))
+        except HelmError:
+            name, alias = (text(at(dependency, key))[:60] for key in ("name", "alias"))
+            message = (
+                f"the dependency {name!r} asks for version {wanted[:60]!r}, but the subchart has "
+                f"{', '.join(versions)[:60]!r}, so helm would ignore the alias {alias!r} and its values. "
+                "Correct the version under dependencies"
+            )
+            raise NotRendered("HELM_FAILED", message) from None
+
+
+def _list_aliased(chart: Chart) -> Iterator[tuple[Json, list[str]]]:
+    """Yield each dependency that has an alias, with the versions of the subcharts of its name."""
+    charts = parse_chart_files(chart)
+    for folder, parent in charts.items():
+        children = [
+            charts[path] for path in charts if re.fullmatch(rf"{re.escape(folder)}charts/[^/]+/", path)
+        ]
+        for dependency in sequence(at(parent, "dependencies")):
+            if at(dependency, "alias"):
+                named = (child for child in children if at(child, "name") == at(dependency, "name"))
+                yield dependency, [_read_version(child) for child in named]
+
+
+def _read_version(value: Json) -> str:
+    return str(at(value, "version") or "")

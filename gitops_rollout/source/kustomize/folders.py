@@ -11,8 +11,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import chain
+from zlib import crc32
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.documents.alias_limits import find_alias_overflow
@@ -23,7 +24,6 @@ from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.kustomize.inputs import InputFile, InputFinder
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, dump_values
-from gitops_rollout.source.kustomize.parts import Part, split_root
 from gitops_rollout.source.kustomize.post_build import has_post_build, list_variable_files, post_build_error
 from gitops_rollout.source.kustomize.roots import Roots, find_reachable, select_roots
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
@@ -40,6 +40,17 @@ _RENAMING_FIELDS = frozenset(
 )
 _RENAMING_PATCH = re.compile(rb"/metadata/name\b|allowNameChange", re.IGNORECASE)
 _MAX_INPUT_BYTES = 64 * 2**20
+type Part = Mapping[str, Kustomization]
+"""The kustomizations, by folder, that a part replaces with shortened ones."""
+
+_MIN_FOLDERS = 8
+_PART_SIZE = 4
+_PER_OBJECT_FIELDS = frozenset(
+    {"apiversion", "kind", "metadata", "resources", "buildmetadata", "sortoptions"}
+    | {"commonannotations", "commonlabels", "images", "labels", "nameprefix", "namespace", "namesuffix"}
+)
+_BUILD_WIDE_FIELDS = frozenset({"configurations", "crds", "openapi", "vars"})
+"""Fields that affect the whole build, in whichever of its kustomizations they are written."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,7 +130,7 @@ class Kustomizations:
     def split(self, folder: KustomizeFolder) -> list[KustomizeFolder]:
         """Return the parts of a folder, or only the folder itself if it is built as a whole."""
         included = {parsed.folder: parsed for parsed in folder.kustomizations.values()}
-        parts = split_root(included[folder.path], included)
+        parts = _split_root(included[folder.path], included)
         return [self._collect(folder.path, part) for part in parts] or [folder]
 
     def cache_key(self, folder: KustomizeFolder) -> str:
@@ -329,3 +340,50 @@ def _origin_file(annotation: str, folder: KustomizeFolder) -> str:
     value = documents[0].value if documents else None
     path = text(at(value, "path")) or text(at(value, "configuredIn"))
     return posixpath.normpath(posixpath.join(folder.path, path)) if path else folder.file
+
+
+# Split a root that lists many folders into parts, so that a change to one folder rebuilds only its part. A
+# part is the root with a share of its `resources`. Together the parts give the same objects as the root, if
+# the root treats each object on its own and no part refers to an object that another part renames. The first
+# is decided here; `independence` checks the second on the results.
+
+
+def _split_root(root: Kustomization, included: Mapping[str, Kustomization]) -> list[Part]:
+    """Split a root, given all kustomizations of its build by folder. Return no parts if it stays whole."""
+    if len(included) <= _MIN_FOLDERS or any(
+        kustomization.fields & _BUILD_WIDE_FIELDS for kustomization in included.values()
+    ):
+        return []
+    return _split(root, included, {root.folder}, depth=4)
+
+
+def _split(
+    kustomization: Kustomization, included: Mapping[str, Kustomization], visited: set[str], depth: int
+) -> list[Part]:
+    names = sequence(kustomization.value.get("resources"))
+    is_plain_list = kustomization.fields <= _PER_OBJECT_FIELDS and not kustomization.is_component
+    if not depth or not is_plain_list or len(names) != len(kustomization.resource_paths):
+        return []
+    parts: list[Part] = []
+    unsplit = []
+    for name, path in zip(names, kustomization.resource_paths, strict=True):
+        inner_parts = []
+        if path in included and path not in visited:
+            visited.add(path)
+            inner_parts = _split(included[path], included, visited, depth - 1)
+        parts += [{**inner, **_shorten(kustomization, [(name, path)])} for inner in inner_parts]
+        unsplit += [] if inner_parts else [(name, path)]
+    # Entries are grouped by a hash into a power of two of parts, so that adding one rarely moves the others.
+    folders = sum(path in included for _, path in unsplit)
+    mask = (1 << (folders // _PART_SIZE).bit_length()) - 1 if folders >= _MIN_FOLDERS else 0
+    groups: dict[int, list[tuple[Json, str]]] = {}
+    for name, path in unsplit:
+        groups.setdefault(crc32(path.encode()) & mask, []).append((name, path))
+    parts += [_shorten(kustomization, group) for _, group in sorted(groups.items())]
+    return parts if len(parts) > 1 else []
+
+
+def _shorten(kustomization: Kustomization, entries: list[tuple[Json, str]]) -> Part:
+    value = {**kustomization.value, "resources": [name for name, _ in entries]}
+    paths = tuple(path for _, path in entries)
+    return {kustomization.folder: replace(kustomization, value=value, resource_paths=paths)}

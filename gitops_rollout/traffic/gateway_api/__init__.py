@@ -5,7 +5,6 @@ values. `preflight` checks a route configuration before it is published. It uses
 rules, `lint` for routes that are valid but would fail requests, and `precedence` to simulate rule matching.
 
 `user_routes` copies a workload's part of the user's HTTPRoutes. `ownership` finds its rules, and `sharing`
-keeps their precedence. `backend_fields`, `target_port` and `serving_part` find the fields, the port and the
-pods for its pools, and `several_roles` their roles. `other_routes` warns of routes that would lose requests
-to a canary rule.
+keeps their precedence. `target_port` and `serving_part` find the port and the pods for its pools, and
+`several_roles` their roles. `other_routes` warns of routes that would lose requests to a canary rule.
 """

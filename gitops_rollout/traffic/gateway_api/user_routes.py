@@ -1,22 +1,49 @@
 """Copy a workload's part of the user's HTTPRoutes, and name every field that would be lost."""
 
-from collections.abc import Collection, Iterator
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.policy.gateway import Gateway
+from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.traffic.gateway_api import defaults
-from gitops_rollout.traffic.gateway_api.backend_fields import read_backend_fields
+from gitops_rollout.traffic.gateway_api.defaults import SERVICE_SETTINGS
 from gitops_rollout.traffic.gateway_api.ownership import backends_of, find_ownership, list_rules, serving_refs
 from gitops_rollout.traffic.gateway_api.sharing import find_guarded, sharing_faults
-from gitops_rollout.traffic.gateway_api.target_port import backend_port
+from gitops_rollout.traffic.gateway_api.target_port import backend_port, pod_ports
 from gitops_rollout.traffic.metadata import copy_metadata
 from gitops_rollout.traffic.route_input import RouteInput, canary_header, further_route_name
 
 _SPEC_FIELDS = {"parentRefs", "hostnames", "rules"}
 _RULE_FIELDS = {"name", "matches", "filters", "timeouts", "backendRefs"}
 _REFERENCE_FIELDS = {"group", "kind", "namespace", "name", "port", "weight", "filters"}
+_ADDRESS_FIELDS = (
+    "allocateLoadBalancerNodePorts",
+    "clusterIP",
+    "clusterIPs",
+    "externalIPs",
+    "externalName",
+    "externalTrafficPolicy",
+    "healthCheckNodePort",
+    "loadBalancerClass",
+    "loadBalancerIP",
+    "loadBalancerSourceRanges",
+    "type",
+)
+"""They say how other clients reach the user's Service, which stays. A gateway needs only its endpoints."""
+_KNOWN_FIELDS: dict[str, set[str]] = {
+    # A pool never publishes addresses that are not ready: a candidate may load for a long time.
+    Backend.SERVICE: {"selector", "ports", "publishNotReadyAddresses", *SERVICE_SETTINGS, *_ADDRESS_FIELDS},
+    Backend.POOL: {
+        "selector",
+        "targetPorts",
+        "targetPortNumber",
+        "appProtocol",
+        "endpointPickerRef",
+        "extensionRef",
+    },
+}
+_DEFAULTS: Object = {**SERVICE_SETTINGS, "portName": "http", "failureMode": "FailClose"}
 
 
 def copy_user_routes(route_input: RouteInput, shared: Gateway) -> tuple[Gateway, list[str]]:
@@ -36,7 +63,7 @@ def copy_user_routes(route_input: RouteInput, shared: Gateway) -> tuple[Gateway,
             "each of its rules has timeouts, so gateway.timeouts has no effect; keep one of the two"
         )
     references = [reference for rule in own_rules for reference in serving_refs(rule)]
-    copied = read_backend_fields(route_input, references)
+    copied = _read_backend_fields(route_input, references)
     gateway = replace(
         shared.with_routes(routes),
         port=shared.port or backend_port(route_input, references),
@@ -109,3 +136,72 @@ def _route_faults(route_input: RouteInput, own: Collection[int]) -> Iterator[str
         yield from sharing_faults(rules, own, route_input.header, [*map(canary_header, route_input.sharers)])
         if is_encrypted(route_input.route or {}):
             yield "it is encrypted, so it cannot be published with only its other rules. Decrypt it"
+
+
+# Read the fields that the pools copy from the user's Services and InferencePools. Each field of their specs
+# is copied, listed here as irrelevant, or refused.
+
+
+@dataclass(slots=True)
+class _BackendFields:
+    """The fields of all backends that the pools stand for."""
+
+    metadata: Object = field(default_factory=dict)
+    settings: Object = field(default_factory=dict)
+    faults: list[str] = field(default_factory=list)
+
+
+def _read_backend_fields(route_input: RouteInput, references: Sequence[Object]) -> _BackendFields:
+    result = _BackendFields()
+    first_seen: dict[str, tuple[str, Json]] = {}
+    for reference in references:
+        kind = text(reference.get("kind")) or "Service"
+        name = text(reference.get("name"))
+        backend = route_input.neighbours.get(kind, name)
+        title = f"{kind} {name}"
+        result.faults += [
+            f"spec.{unknown} of {title} would be lost, because the generated backends have no such field. "
+            "Remove it, or let the route use a plain Service"
+            for unknown in mapping(backend.get("spec"))
+            if unknown not in _KNOWN_FIELDS.get(kind, ())
+        ]
+        settings = _read_settings(backend, reference.get("port"))
+        result.settings = settings | result.settings
+        compared = {key: value for key, value in settings.items() if key != "portName"}
+        if port := next(pod_ports(route_input, reference), None) if backend else reference.get("port"):
+            compared["the pods' port"] = port
+        metadata = copy_metadata(backend, is_backend=True)
+        for section, entries in metadata.items():
+            result.metadata[section] = mapping(entries) | mapping(result.metadata.get(section))
+        compared |= {
+            f"the annotation {key}": value for key, value in mapping(metadata.get("annotations")).items()
+        }
+        for key, value in compared.items():
+            first_title, first_value = first_seen.setdefault(key, (title, value))
+            if value != first_value:
+                result.faults.append(
+                    f"its rules differ in {key} ({first_title}: {first_value}, {title}: {value}), but "
+                    "a revision gets one backend. Make them agree, or move a rule to a route that is not "
+                    "named here"
+                )
+    result.settings = {key: value for key, value in result.settings.items() if value != _DEFAULTS.get(key)}
+    return result
+
+
+def _read_settings(backend: Object, service_port: Json) -> Object:
+    spec = mapping(backend.get("spec"))
+    if not spec:
+        return {}
+    if backend.get("kind") == Backend.POOL:
+        picker = spec.get("endpointPickerRef") or spec.get("extensionRef")
+        return {
+            "appProtocol": None if spec.get("appProtocol") == "http" else spec.get("appProtocol"),
+            "failureMode": at(picker, "failureMode") or _DEFAULTS["failureMode"],
+            "targetPorts": spec["targetPorts"] if len(sequence(spec.get("targetPorts"))) > 1 else None,
+        }
+    port = next((port for port in sequence(spec.get("ports")) if at(port, "port") == service_port), None)
+    return {
+        **{name: spec.get(name) or default for name, default in SERVICE_SETTINGS.items()},
+        "appProtocol": at(port, "appProtocol"),
+        "portName": at(port, "name") or _DEFAULTS["portName"],
+    }

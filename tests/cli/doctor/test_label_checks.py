@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gitops_rollout.cli.doctor.label_checks import check_monitors
+from gitops_rollout.cli.doctor.metric_checks import check_monitors
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from tests.project.checkout import ROOT, read_yaml_documents
 from tests.rollout.support.graphs import KEY, graph

@@ -18,7 +18,7 @@ from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.schema import SettingsModel, read_settings
-from gitops_rollout.cli.registry import COMMANDS as TABLE
+from gitops_rollout.cli.app import COMMANDS as TABLE
 from gitops_rollout.source.helm.release import read_release
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from tests.cli.shell import Team, run

@@ -7,8 +7,7 @@ import pytest
 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.service.dashboard.background_cache import BackgroundCache
-from gitops_rollout.service.dashboard.live_data import LiveData
+from gitops_rollout.service.dashboard.live_data import BackgroundCache, LiveData
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 
 pytestmark = pytest.mark.slow

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.kinds.modelserving.observation.live_object import read_live
+from gitops_rollout.kinds.modelserving.observation.observer import read_live
 from gitops_rollout.kinds.modelserving.revision.canonical_form import source_text
 from gitops_rollout.kinds.rendering.injection import Injection
 from gitops_rollout.semantics.canonical import canonical_bytes

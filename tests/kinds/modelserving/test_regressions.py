@@ -10,7 +10,7 @@ import pytest
 from gitops_rollout.api.impact import ComponentImpact, Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.workload import WHOLE, Spec
-from gitops_rollout.kinds.modelserving.observation.live_object import read_live
+from gitops_rollout.kinds.modelserving.observation.observer import read_live
 from gitops_rollout.kinds.modelserving.revision.canonical_form import source_text
 from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.kinds.modelserving.manifests import (

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.probe.rate_limit import choose_pause, parse_retry_after
-from gitops_rollout.probe.standalone.watch import Watch
+from gitops_rollout.probe.standalone.run import Watch
 from tests.servers import templated
 from tests.servers.other_engines import Ollama
 from tests.servers.templated import Chat, Encoder, refuse

@@ -7,7 +7,7 @@ import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.doctor.effect_checks import check_effects
-from gitops_rollout.cluster.status.revision_rollout import build_rollout_status
+from gitops_rollout.cluster.status.mirror import build_rollout_status
 from gitops_rollout.report.reasons import Health
 from gitops_rollout.report.workload_view import view_of
 from gitops_rollout.rollout.state.inputs import Command

@@ -10,7 +10,7 @@ import pytest
 
 from gitops_rollout.api.json_values import at, sequence
 from gitops_rollout.api.policy.strategy import ReleaseGroup
-from gitops_rollout.cluster.status.revision_rollout import build_rollout_status, stamp_status
+from gitops_rollout.cluster.status.mirror import build_rollout_status, stamp_status
 from gitops_rollout.documents.emit import emit
 from gitops_rollout.report.conditions import detailed_conditions
 from gitops_rollout.report.pass_report import WorkloadReport

@@ -13,10 +13,9 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
 from gitops_rollout.api.router.status import RouterStatus
 from gitops_rollout.router.reference.health_probe import HealthProbe
-from gitops_rollout.router.reference.incoming_request import IncomingRequest
 from gitops_rollout.router.reference.management_api import ManagementApi
 from gitops_rollout.router.reference.policy import RoutingPolicy
-from gitops_rollout.router.reference.proxy import Proxy
+from gitops_rollout.router.reference.proxy import IncomingRequest, Proxy
 from gitops_rollout.router.reference.state import PREFILL, Router
 
 

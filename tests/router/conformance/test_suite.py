@@ -9,11 +9,11 @@ import pytest
 
 from gitops_rollout.router.conformance import request_checks
 from gitops_rollout.router.conformance.bench import Target
-from gitops_rollout.router.conformance.clauses import Clause
 from gitops_rollout.router.conformance.setup import SetupOptions, open_bench
 from gitops_rollout.router.conformance.suite import (
     CHECKS,
     CheckOutcome,
+    Clause,
     Result,
     run_checks,
     run_conformance_suite,

@@ -8,7 +8,7 @@ from io import BytesIO
 import pytest
 from aiohttp import ClientPayloadError, ClientSession, web
 
-from gitops_rollout.router.reference.incoming_request import MAX_BUFFERED_BYTES
+from gitops_rollout.router.reference.proxy import MAX_BUFFERED_BYTES
 from tests.router.conftest import StartRouter
 from tests.router.engines import bind_router, register_worker, routed_engine, running_engine
 from tests.router.harness import RouterHarness

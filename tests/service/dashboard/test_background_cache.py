@@ -2,7 +2,7 @@
 
 from threading import Event
 
-from gitops_rollout.service.dashboard.background_cache import BackgroundCache
+from gitops_rollout.service.dashboard.live_data import BackgroundCache
 
 WAIT = 60
 

@@ -15,8 +15,7 @@ import pytest
 from gitops_rollout.errors import CredentialsRefused
 from gitops_rollout.service.http import webhooks
 from gitops_rollout.service.http.server import serve_http
-from gitops_rollout.service.http.webhook_signatures import WebhookVerifier
-from gitops_rollout.service.http.webhooks import Webhooks
+from gitops_rollout.service.http.webhooks import Webhooks, WebhookVerifier
 from gitops_rollout.service.liveness import Liveness
 from gitops_rollout.service.trigger import FOLLOW_UP_SECONDS, Trigger
 

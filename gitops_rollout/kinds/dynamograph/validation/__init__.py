@@ -5,6 +5,6 @@ Start with `check`, which lists the rules and error codes for one document; the 
 `operator_support`. `immutable_fields` and `mixed_revisions` compare with an earlier spec, and `policy_rules`
 checks the rollout policy.
 
-`versions` knows which release of the operator has each rule and field. `null_fields` drops the nulls of a
-v1alpha1 graph. `second_graph` finds the parts that may fail when the graph runs twice.
+`versions` knows which release of the operator has each rule and field. `second_graph` finds the parts that
+may fail when the graph runs twice.
 """

@@ -50,7 +50,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.controllers import Dynamo
-from gitops_rollout.api.json_values import Object, mapping, text
+from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.kinds.dynamograph import runtime_version
 from gitops_rollout.kinds.dynamograph.constants import ENABLE_GROVE, WORKLOAD_PROVIDER
@@ -69,13 +69,14 @@ from gitops_rollout.kinds.dynamograph.validation import (
     rollout_block,
     versions,
 )
-from gitops_rollout.kinds.dynamograph.validation.null_fields import drop_null_fields
 from gitops_rollout.kinds.protocol import CheckResult
 from gitops_rollout.kinds.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.kinds.validation.validator import Validator
-from gitops_rollout.kinds.values import without
+from gitops_rollout.kinds.values import problem, without
 from gitops_rollout.semantics.canonical import canonicalize
+from gitops_rollout.semantics.crd_schema import ANY, Schema
 from gitops_rollout.semantics.crd_validation import validate_against_schema
+from gitops_rollout.semantics.paths import Path, format_path
 
 
 def check_crd_schema(graph: GraphManifest) -> Iterator[Problem]:
@@ -160,7 +161,7 @@ def check_graph(
     The source text is the part that defines a revision; the controls are the rest, such as replicas.
     `known_fields` lists extra fields of the cluster's CRD, and `operator_mode` comes from the settings.
     """
-    manifest, null_warnings = drop_null_fields(manifest)
+    manifest, null_warnings = _drop_null_fields(manifest)
     type_ = OBJECTS.get(text(manifest.get("apiVersion")), OBJECTS[BETA])
     typed = canonicalize(without(manifest, ("status",)), type_, type_table())
     graph = GraphManifest(_with_provider_annotation(manifest, operator_mode))
@@ -187,3 +188,37 @@ _PROVIDERS: Mapping[Dynamo | None, str] = {
     Dynamo.LWS: "component",
     Dynamo.MANAGED: "component",
 }
+
+
+# Drop the fields of a v1alpha1 DynamoGraphDeployment that are written as null. Dynamo's own recipes contain
+# some. Server-side apply refuses null, but a v1alpha1 graph loses its nulls before that, when the operator
+# converts it to v1beta1. They are left out of the published graph, too.
+
+
+def _drop_null_fields(manifest: Object) -> tuple[Object, tuple[Problem, ...]]:
+    """Return the graph without the null fields that its CRD would refuse, and a warning for each."""
+    if manifest.get("apiVersion") != ALPHA:
+        return manifest, ()
+    dropped: list[Path] = []
+    spec = _prune(manifest.get("spec"), crd_schema(ALPHA), (None, "spec"), dropped)
+    message = "null counts as absent and is not published; write a value or remove the field"
+    warnings = tuple(problem(format_path(path), "NO_EFFECT", message) for path in dropped)
+    return {**manifest, "spec": spec} if dropped else manifest, warnings
+
+
+def _prune(value: Json, schema: Schema, path: Path, dropped: list[Path]) -> Json:
+    """Copy `value` without its null fields. Nulls in lists and maps are entries, and stay to be refused."""
+    if isinstance(value, list) and schema.items is not None:
+        return [_prune(item, schema.items, (path, index), dropped) for index, item in enumerate(value)]
+    if not isinstance(value, dict):
+        return value
+    pruned: Object = {}
+    for name, member in value.items():
+        child = schema.fields.get(name, schema.values)
+        if child is None:
+            pruned[name] = member
+        elif member is None and name in schema.fields and child.default is None and child.type != ANY:
+            dropped.append((path, name))
+        else:
+            pruned[name] = _prune(member, child, (path, name), dropped)
+    return pruned

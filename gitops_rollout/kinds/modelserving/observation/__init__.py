@@ -1,7 +1,7 @@
 """Identify and count the pods of a ModelServing.
 
-Start with `observer`, whose `ServingObserver` groups live pods into replicas. `live_object` reads a cluster
-object for comparison with Git. `pod_labels` predicts labels and the serving endpoint, and `metrics` describes
-the roles for Prometheus queries. `in_place_state` reads the progress of a pod's update in place. `growth`
-recognises an object for which Kthena creates no more groups. Nothing here contacts a cluster.
+Start with `observer`, whose `ServingObserver` groups live pods into replicas. `pod_labels` predicts labels
+and the serving endpoint, and `metrics` describes the roles for Prometheus queries. `in_place_state` reads the
+progress of a pod's update in place. `growth` recognises an object for which Kthena creates no more groups.
+Nothing here contacts a cluster.
 """

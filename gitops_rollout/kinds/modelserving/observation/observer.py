@@ -10,30 +10,35 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from gitops_rollout.api.controllers import Kthena, parse_kthena_version
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.json_values import text as as_string
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.int_or_percent import resolve_up
-from gitops_rollout.kinds.modelserving.observation.live_object import read_live
 from gitops_rollout.kinds.modelserving.observation.pod_labels import LABEL_DOMAIN
 from gitops_rollout.kinds.modelserving.revision.canonical_form import (
     role_name,
     roles_by_name,
     roles_of,
+    with_roles,
     worker_count,
 )
 from gitops_rollout.kinds.modelserving.schema import (
     DEFAULT_REPLICAS,
     GROUP,
     ROLE_ROLLING_UPDATE,
+    TEMPLATE_FIELDS,
 )
+from gitops_rollout.kinds.modelserving.validation.check import check_model_serving
 from gitops_rollout.kinds.observation.observer import (
     DesiredReplicas,
     PodMembership,
     WorkloadObserver,
     crd_field_schema,
 )
+from gitops_rollout.kinds.protocol import CheckResult
+from gitops_rollout.kinds.rendering.metadata import clean_live_template
+from gitops_rollout.kinds.validation.upstream import LIVE_RULES
 from gitops_rollout.kinds.values import read_count
 
 _ROLLING_CONFIG_PATH = ("spec", "rolloutStrategy", "rollingUpdateConfiguration")
@@ -150,3 +155,23 @@ def detect_kthena(crds: Mapping[str, Object], images: Sequence[str]) -> Mapping[
             if (version := parse_kthena_version(match[1])) in (possible or Kthena):
                 return {"kthena": version}
     return {"kthena": possible[0]} if possible else {}
+
+
+def read_live(live: Object) -> CheckResult:
+    """Validate and split a live ModelServing, ignoring everything that the user did not write.
+
+    That is the status, server-owned metadata, and the labels that gitops-rollout injected into pod templates.
+    The `serviceAccount` alias is folded into `serviceAccountName`. `live` is not mutated.
+    """
+    if roles := sequence(at(live, "spec", "template", "roles")):
+        live = with_roles(live, (_clean_role(role) if isinstance(role, dict) else role for role in roles))
+    return check_model_serving(live, "", upstream=LIVE_RULES)
+
+
+def _clean_role(role: Object) -> Object:
+    templates: Object = {
+        field: clean_live_template(mapping(role[field]))
+        for field in TEMPLATE_FIELDS
+        if isinstance(role.get(field), dict)
+    }
+    return {**role, **templates}

@@ -8,8 +8,8 @@ import pytest
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, sequence
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Policy
-from gitops_rollout.gates.text.body_dispatch import gate_body_lines
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.message_layout import gate_body_lines
 from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
 from gitops_rollout.kinds.modelserving.kind import ModelServingKind
 from gitops_rollout.kinds.protocol import Kind

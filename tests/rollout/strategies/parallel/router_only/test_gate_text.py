@@ -1,8 +1,8 @@
 """Gate texts and rollout file entries of router-only rollouts, compared with those of full graphs."""
 
 from gitops_rollout.api.json_values import at, mapping, sequence
-from gitops_rollout.gates.text.body_dispatch import gate_body_lines
 from gitops_rollout.gates.text.context import GateContext
+from gitops_rollout.gates.text.message_layout import gate_body_lines
 from tests.rollout.support.graphs import ALL_GATES, KEY, GraphStage
 from tests.rollout.support.graphs import mid_rollout as going_whole
 from tests.rollout.support.router_only import (
