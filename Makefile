@@ -35,7 +35,7 @@ SHARD :=
 DURATIONS = .durations/$@.tsv
 MEASUREMENTS = .durations/$@
 SLOW := slow or real
-PURE := api documents semantics timeline kinds revision traffic rollout passthrough
+PURE := api workloads planner source/passthrough
 VERSION := $(shell sed -n 's/^__version__ = "\(.*\)"/\1/p' gitops_rollout/__init__.py)
 IMAGE ?= gitops-rollout
 SUDO := $(if $(filter 0,$(shell id -u)),,sudo)

@@ -19,7 +19,7 @@ from demo_rollback import simulate, simulate_update
 from demo_workspace import Workspace, read_git, read_json
 
 from gitops_rollout.cli.app import app
-from gitops_rollout.simulate.snapshots import WorldSnapshot
+from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 
 EXAMPLES = Path(__file__).resolve().parent
 FOLDER = Path("demo")

@@ -9,7 +9,7 @@ from threading import Thread
 from trial.engine import Engine, parse_options
 
 from gitops_rollout import sdk
-from gitops_rollout.simulate.actors.observer import SimulatedObserver
+from gitops_rollout.preview.simulate.actors.observer import SimulatedObserver
 
 PROBED = {"proof": "Cluster", "gate": "Automatic", "checks": [{"preset": "probe", "onFailure": "Rollback"}]}
 

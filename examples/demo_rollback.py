@@ -11,19 +11,19 @@ from itertools import dropwhile
 
 import yaml
 
-from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.metrics.presets import CounterRole
-from gitops_rollout.ports import Series
-from gitops_rollout.rollout.state.facts import Fact, FactType, Observation
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.metric_window import current_soak
-from gitops_rollout.simulate.actors.observer import SimulatedObserver
-from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.run import prepare_simulation
-from gitops_rollout.simulate.snapshots import WorldSnapshot
-from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
-from gitops_rollout.simulate.world import World
+from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.infra.ports import Series
+from gitops_rollout.planner.state.facts import Fact, FactType, Observation
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.metric_window import current_soak
+from gitops_rollout.preview.simulate.actors.observer import SimulatedObserver
+from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.run import prepare_simulation
+from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
+from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.preview.simulate.world import World
 
 REQUESTS_PER_SECOND = 20
 UNATTENDED = {

@@ -9,9 +9,7 @@ import sys
 
 import typer
 
-from gitops_rollout.api.text.controls import replace_controls, single_line
-from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.errors import (
+from gitops_rollout.api.errors import (
     BadSettings,
     BranchProtected,
     CloneBusy,
@@ -20,6 +18,8 @@ from gitops_rollout.errors import (
     RemoteUnavailable,
     RolloutError,
 )
+from gitops_rollout.api.text.controls import replace_controls, single_line
+from gitops_rollout.cli.exit_codes import ExitCode
 
 DEFAULT_REMEDIES = {
     BranchProtected.reason: "let the configured identity push the output branch and gitops-rollout/gate/*; "

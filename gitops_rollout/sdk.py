@@ -13,22 +13,22 @@ from os import PathLike, fspath
 from pathlib import Path
 
 from gitops_rollout.api.controllers import parse_dynamo_mode, parse_kthena_version
+from gitops_rollout.api.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.diff.read_side import read_side
-from gitops_rollout.diff.workloads import Side, compare_workloads
-from gitops_rollout.errors import BadSettings, Refused, RolloutError
-from gitops_rollout.kinds.registry import known_kinds
-from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.probe.standalone.result import ProbeResult, ProbeVerdict
-from gitops_rollout.probe.standalone.run import Plan, is_url, probe_servers
-from gitops_rollout.probe.standalone.servers import Server
-from gitops_rollout.probe.standalone.settings import read_settings
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.revision import identity
+from gitops_rollout.checks.probe.standalone.result import ProbeResult, ProbeVerdict
+from gitops_rollout.checks.probe.standalone.run import Plan, is_url, probe_servers
+from gitops_rollout.checks.probe.standalone.servers import Server
+from gitops_rollout.checks.probe.standalone.settings import read_settings
+from gitops_rollout.preview.diff.read_side import read_side
+from gitops_rollout.preview.diff.workloads import Side, compare_workloads
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.service.pipeline.settings_file import load_settings, select_pipeline
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
+from gitops_rollout.workloads.registry import known_kinds
+from gitops_rollout.workloads.revisions import identity
 
 __all__ = [
     "BadSettings",

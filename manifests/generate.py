@@ -11,13 +11,13 @@ from pathlib import Path
 import yaml
 
 from gitops_rollout import __version__
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.crds import build_crds
-from gitops_rollout.documents.emit import emit
 from manifests.json_schemas import build_policy_schema, build_settings_schema, build_values_schema
 
 ROOT = Path(__file__).parent.parent
-BUNDLE = ROOT / "gitops_rollout/onboarding/deploy/shipped.json"
+BUNDLE = ROOT / "gitops_rollout/setup/deploy/shipped.json"
 _BUNDLED = (
     "deploy/argocd",
     "deploy/base",

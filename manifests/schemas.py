@@ -9,9 +9,9 @@ from typing import Any
 
 import yaml
 
-from gitops_rollout.semantics.crd_definition import compact_schema
+from gitops_rollout.api.semantics.crd_definition import compact_schema
 
-KINDS = Path(__file__).resolve().parents[1] / "gitops_rollout/kinds"
+KINDS = Path(__file__).resolve().parents[1] / "gitops_rollout/workloads"
 
 SOURCES = {
     "modelserving/crd-v1alpha1.json": (

@@ -29,10 +29,10 @@ pytest.register_assert_rewrite(
     "tests.cli.support",
     "tests.cluster.support",
     "tests.journeys",
-    "tests.onboarding",
-    "tests.rollout.support.graphs",
-    "tests.rollout.support.parallel_serving",
-    "tests.simulate.support.dynamo_operator",
+    "tests.setup",
+    "tests.planner.support.graphs",
+    "tests.planner.support.parallel_serving",
+    "tests.preview.simulate.support.dynamo_operator",
 )
 
 # No deadlines, because a busy machine is not a bug. Unless a seed is given, every run has the same examples,

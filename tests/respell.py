@@ -10,9 +10,9 @@ from typing import Any
 from hypothesis import strategies as st
 
 from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.kinds.modelserving.schema import OBJECT, ROLE, crd_schema, type_table
-from gitops_rollout.semantics.go_types import TypeRef
-from tests.kinds.crd_defaults import with_random_defaults
+from gitops_rollout.api.semantics.go_types import TypeRef
+from gitops_rollout.workloads.modelserving.schema import OBJECT, ROLE, crd_schema, type_table
+from tests.workloads.crd_defaults import with_random_defaults
 
 _DEFAULTS: dict[str, dict[str, Json]] = {
     "kthena.Spec": {

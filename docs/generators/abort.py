@@ -5,15 +5,15 @@ from collections import defaultdict
 from fractions import Fraction
 from pathlib import Path
 
-from gitops_rollout.rollout.allocation.abort import advance_abort
-from gitops_rollout.rollout.allocation.abort_evidence import (
+from gitops_rollout.planner.abort.evidence import (
     CandidateFacts,
     DrainFacts,
     LiveRoute,
     StableFacts,
 )
-from gitops_rollout.rollout.state.abort import Cause, Stage
-from tests.rollout.allocation.support import LATE, START, abort_at, allocation, evidence, side
+from gitops_rollout.planner.abort.machine import advance_abort
+from gitops_rollout.planner.state.abort import Cause, Stage
+from tests.planner.allocation.support import LATE, START, abort_at, allocation, evidence, side
 
 PAGE = Path(__file__).parents[1] / "internals/architecture.md"
 _DIAGRAM = re.compile(r"(?<=```mermaid\n)stateDiagram-v2\n(.*\n)*?(?=```)")

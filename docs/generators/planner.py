@@ -10,8 +10,8 @@ from itertools import groupby
 from pathlib import Path
 from string import Template
 
-from gitops_rollout.rollout.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
-from tests.rollout.support.walks import (
+from gitops_rollout.planner.transitions import NEEDS_APPROVAL, REQUIRED_FACTS, Transition
+from tests.planner.support.walks import (
     MANUAL,
     REMOVED,
     REST,

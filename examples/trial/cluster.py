@@ -15,9 +15,9 @@ from kubernetes.config.config_exception import ConfigException
 from urllib3.exceptions import HTTPError
 from yaml import YAMLError
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import load_client_configuration
-from gitops_rollout.errors import RolloutError
 
 _NAMESPACES = "/api/v1/namespaces"
 _OWNER_LABEL = "gitops-rollout.io/trial"

@@ -7,11 +7,13 @@ the types of versioned ConfigMaps. `controllers` and `gateway_profiles` name the
 API implementations that users can select. `base_model` and `validation` support the pydantic models that
 validate user input.
 
-`hold` is the reason why a due step must wait, `targets` has each revision's addresses for a user's own route,
-and `rbac` describes permissions. `duration` parses durations, and `kind_names` the spellings of a kind.
-`failure_odds` is the sequential test for a share of failed requests. `pipeline_graph` orders pipelines.
+`errors` classifies exceptions by what happens next. `hold` is the reason why a due step must wait, `targets`
+has each revision's addresses for a user's own route, and `rbac` describes permissions. `duration` parses
+durations, and `kind_names` the spellings of a kind. `failure_odds` is the sequential test for a share of
+failed requests. `pipeline_graph` orders pipelines.
 
 Sub-packages: `policy` (rollout policies), `settings` (the settings file), `metrics` (built-in checks),
 `router` (the routers' management API), `spelling` (values as people type them) and `text` (masking and
-escaping). Nothing here does I/O, except that `codes` reads its bundled data files.
+escaping). `documents` reads and writes YAML, and `semantics` decides whether two Kubernetes values are equal.
+Nothing here does I/O, except for reading bundled data files, as `codes` does.
 """

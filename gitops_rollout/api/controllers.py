@@ -2,8 +2,8 @@
 
 Kthena is the Kubernetes controller that runs ModelServing workloads. NVIDIA Dynamo's operator runs
 DynamoGraphDeployments ("graphs"). Their versions and modes differ in how they replace pods, so the rollout
-planner must know which one runs. This module only names them; the `kinds` package describes the behaviour of
-each.
+planner must know which one runs. This module only names them; the `workloads` package describes the behaviour
+of each.
 """
 
 import re

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.errors import RolloutError
 
 
 class Component(StrEnum):

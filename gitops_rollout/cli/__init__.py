@@ -1,13 +1,13 @@
 """The command line: parse the arguments, run a command, print the result, and set the exit code.
 
 Start at `app`, the root Typer application, which lists every command and imports it only when it runs. The
-commands are in `commands`, their shared output code is in `printing`, and the checks of `doctor` are in
-`doctor`. `init` and `install` have the parts of those commands, and `help_page` lays out `--help`.
+commands are in `commands`, and their shared output code is in `printing`. `init` and `install` have the
+terminal side of those commands, and `help_page` lays out `--help`.
 
 `options` and `exit_codes` are shared by all commands. `selection` turns options into a `SelectedPipeline` or
 `SelectedWorkload` (see `selected`), with help from `pipeline_search` and `user_token`; `workload_lookup`
 finds that workload in a report, and `workload_names` matches the name as typed. The files that `diff` and
-`validate` are given are read by `read_side`, in the `diff` package, with the settings that `local_settings`
+`validate` are given are read by `read_side`, in `preview.diff`, with the settings that `local_settings`
 chooses. `working_tree` supplies uncommitted files, and `schema_options` reads `--crd` and `--relax-rule`.
 `input_files` reads the files of other commands. `named_programs` decides whether the settings' programs run.
 

@@ -9,7 +9,7 @@ from typer.core import TyperCommand, TyperGroup
 
 from gitops_rollout import __version__
 from gitops_rollout.cli.help_page import use_help_page
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 
 # The table of all top-level commands, which lets the CLI import a command only when it runs. Imports take
 # most of a command's start-up time. `COMMANDS` therefore has the line that lists each command, so that

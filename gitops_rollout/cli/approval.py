@@ -8,28 +8,28 @@ import time
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.steps import RESERVED_STEPS
 from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.delivery import CommandOutcome, Delivery
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.errors import Refused
 from gitops_rollout.forge.commands.client import newest_gate
 from gitops_rollout.forge.pull_requests import gate_status
-from gitops_rollout.gates.metadata import gate_of
-from gitops_rollout.git.user_identity import current_user_identity
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.net.progress import report_progress
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.git.user_identity import current_user_identity
+from gitops_rollout.infra.net.progress import report_progress
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import gate_of
+from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
+from gitops_rollout.planner.state.gate import DRAINED
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, check_gate, merge_gate
-from gitops_rollout.report.command_result import CommandResult
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.approvals import TRAFFIC_SUFFIX
-from gitops_rollout.rollout.state.gate import DRAINED
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.reconcile.report.command_result import CommandResult
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.workloads.registry import workload_ref
 
 
 def approve_gate(delivery: Delivery, step: str | None) -> CommandOutcome:

@@ -13,6 +13,13 @@ from datetime import UTC, datetime
 
 import typer
 
+from gitops_rollout.api.errors import (
+    BranchProtected,
+    CredentialsRefused,
+    NotSigned,
+    RolloutError,
+    UnknownWorkload,
+)
 from gitops_rollout.cli.delivery import CommandOutcome, Delivery
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import ANSWER_TIMEOUT, OutputFormat
@@ -23,20 +30,13 @@ from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import timeout_seconds
 from gitops_rollout.cli.user_token import USER_TOKEN
 from gitops_rollout.cli.workload_lookup import find_workload, unknown_workload_error
-from gitops_rollout.errors import (
-    BranchProtected,
-    CredentialsRefused,
-    NotSigned,
-    RolloutError,
-    UnknownWorkload,
-)
-from gitops_rollout.git.user_identity import current_user_identity
-from gitops_rollout.report import json_output
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.printed_commands import complete_commands, complete_text
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.infra.git.user_identity import current_user_identity
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.printed_commands import complete_commands, complete_text
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense
 
 _KUBECTL_EXEC = "kubectl exec deploy/gitops-rollout -n gitops-rollout -- gitops-rollout"
 _SETTINGS_IN_CLUSTER = "/etc/gitops-rollout/gitops-rollout.yaml"

@@ -22,11 +22,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.fallback_cache import FallbackCache
-from gitops_rollout.cli.selected import SelectedWorkload
-from gitops_rollout.errors import (
+from gitops_rollout.api.errors import (
     BranchProtected,
     CloneBusy,
     CloneDamaged,
@@ -38,30 +34,34 @@ from gitops_rollout.errors import (
     RemoteUnavailable,
     RolloutError,
 )
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.cli.fallback_cache import FallbackCache
+from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.forge.commands.client import SentCommand, find_reply, send_command
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
 from gitops_rollout.forge.commands.syntax import command_line
-from gitops_rollout.gates.metadata import gate_of
-from gitops_rollout.git.branch_only import BranchOnly
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.net.progress import report_progress
+from gitops_rollout.infra.git.branch_only import BranchOnly
+from gitops_rollout.infra.net.progress import report_progress
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import gate_of
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.pipeline.connections import connect_forge
-from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.pipeline.wiring import Commands
-from gitops_rollout.ports import Forge
-from gitops_rollout.reconcile.urgent import stops_rollouts
-from gitops_rollout.report.command_result import (
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.reconcile.report.command_result import (
     CommandResult,
     command_result,
     is_deferred,
     served_abort_result,
 )
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.urgent import stops_rollouts
+from gitops_rollout.service.pipeline.connections import connect_forge
+from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS, has_outage
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.wiring import Commands
+from gitops_rollout.workloads.registry import workload_ref
 
 FORGE_ERRORS = (ForgeUnavailable, ForgeRefused, CredentialsRefused)
 _CANNOT_PUBLISH = (BranchProtected, NotSigned, CredentialsRefused, RemoteUnavailable, CloneDamaged)

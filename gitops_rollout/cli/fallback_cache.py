@@ -11,14 +11,14 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from gitops_rollout.api.errors import CloneBusy, CloneDamaged, CredentialsRefused
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.selected import SelectedPipeline
-from gitops_rollout.errors import CloneBusy, CloneDamaged, CredentialsRefused
 from gitops_rollout.forge.providers.credentials import secret_from_settings
-from gitops_rollout.git.clone import CacheUnwritable, Clone, ForeignFolder
-from gitops_rollout.pipeline.borrowed_cache import borrow_cache
-from gitops_rollout.pipeline.connections import pipeline_cache_folder
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.infra.git.clone import CacheUnwritable, Clone, ForeignFolder
+from gitops_rollout.service.pipeline.borrowed_cache import borrow_cache
+from gitops_rollout.service.pipeline.connections import pipeline_cache_folder
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 
 LOCK_SECONDS = 3.0
 """How long a command waits for another process to release the cache."""

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from gitops_rollout.documents.load import Limits
+from gitops_rollout.api.documents.load import Limits
 
 
 def read_within_limit(path: Path, limits: Limits | None = None) -> bytes:

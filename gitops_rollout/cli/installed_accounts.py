@@ -12,10 +12,10 @@ from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluste
 from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
 from gitops_rollout.cli.commands.adopt import kubectl_for, open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
-from gitops_rollout.onboarding.deploy.plan import PLAN_FILE, parse_plan
-from gitops_rollout.onboarding.deploy.service import NAMESPACE, NAMESPACE_FILE
-from gitops_rollout.onboarding.proposal.layout import dns_label
-from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.setup.deploy.plan import PLAN_FILE, parse_plan
+from gitops_rollout.setup.deploy.service import NAMESPACE, NAMESPACE_FILE
+from gitops_rollout.source.survey.units import dns_label
 
 
 @dataclass(frozen=True)

@@ -10,12 +10,12 @@ from dataclasses import replace
 from pathlib import Path
 from shutil import which
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.printing import console
-from gitops_rollout.diff.read_side import NO_PIPELINE
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.pipeline.settings_file import (
+from gitops_rollout.preview.diff.read_side import NO_PIPELINE
+from gitops_rollout.service.pipeline.settings_file import (
     default_settings_file,
     load_limits,
     load_settings,

@@ -10,9 +10,9 @@ from typing import Annotated, Any
 import typer
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Dynamo, Kthena
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.spelling.choices import parse_choice
-from gitops_rollout.errors import BadSettings
 
 PIPELINE_PANEL = "Pipeline"
 """The `--help` heading of the options that select a pipeline."""

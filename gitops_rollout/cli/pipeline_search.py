@@ -12,17 +12,17 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.fallback_cache import FallbackCache
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.workload_names import WorkloadName, similar_names
-from gitops_rollout.errors import BadSettings, Refused, RolloutError
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.validation.names import may_be_revision_object
 from gitops_rollout.output.listing import Output, read_inventory, read_output, read_workload_kind
-from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
-from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS, has_outage
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.validation.names import may_be_revision_object
 
 _PROBE_SECONDS = 10
 """How long one of several pipelines may take to answer at all, so that it cannot delay an abort for long."""

@@ -3,6 +3,7 @@
 import time
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.printing import console
@@ -10,12 +11,11 @@ from gitops_rollout.cli.source_commit import open_source_copy
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OwnerState, with_obstacles
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, tool_object
-from gitops_rollout.errors import Refused
-from gitops_rollout.git.user_checkout import list_uncommitted
-from gitops_rollout.onboarding.retirement.retiring import Retirement, Retirer
+from gitops_rollout.infra.git.user_checkout import list_uncommitted
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.report.printed_commands import complete_text
+from gitops_rollout.reconcile.report.printed_commands import complete_text
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.setup.retirement.retiring import Retirement, Retirer
 from gitops_rollout.source.retired_owners import RECORD_FILE, RetirementRecord, read_record
 
 _MESSAGE = """Record the hand-over to gitops-rollout

@@ -3,16 +3,16 @@
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.lint import SETTING_INEFFECTIVE
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule, parse_relaxed_rule, why_never_matches
-from gitops_rollout.cache.content_cache import MemoryCache
 from gitops_rollout.cli.options import parsing_option
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import InstalledSchemas, list_spec_schemas
-from gitops_rollout.kinds.validation.unused_relaxations import why_unused
-from gitops_rollout.pipeline.crd_files import read_crd_files
+from gitops_rollout.infra.cache.content_cache import MemoryCache
+from gitops_rollout.service.pipeline.crd_files import read_crd_files
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import InstalledSchemas, list_spec_schemas
+from gitops_rollout.workloads.validation.unused_relaxations import why_unused
 
 
 def read_crd_option(paths: Sequence[Path] | None, configured: Iterable[str] = ()) -> InstalledSchemas:

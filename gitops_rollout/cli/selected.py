@@ -7,8 +7,8 @@ from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 
 if TYPE_CHECKING:
-    from gitops_rollout.report.status_formatter import StatusFormatter
-    from gitops_rollout.report.workload_status import Tense
+    from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+    from gitops_rollout.reconcile.report.workload_status import Tense
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class SelectedPipeline:
 
     def formatter(self, tense: "Tense") -> "StatusFormatter":
         # Imported lazily: commands that only read files do not load the planner.
-        from gitops_rollout.report.status_formatter import StatusFormatter  # noqa: PLC0415
+        from gitops_rollout.reconcile.report.status_formatter import StatusFormatter  # noqa: PLC0415
 
         return StatusFormatter(tense, self.cli_options, has_cluster=self.pipeline.cluster is not None)
 

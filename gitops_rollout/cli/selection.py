@@ -18,6 +18,7 @@ from pathlib import Path
 
 from gitops_rollout.api.controllers import Dynamo, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.duration import parse_duration
+from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.api.settings.schema import settings_from_urls
@@ -45,8 +46,7 @@ from gitops_rollout.cli.options import (
 from gitops_rollout.cli.printing.each_pipeline import run_for_each_pipeline
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.user_token import token_host, user_token, warn_of_missing_ca_files, with_user_token
-from gitops_rollout.errors import BadSettings, RolloutError
-from gitops_rollout.pipeline.settings_file import load_settings, select_pipeline
+from gitops_rollout.service.pipeline.settings_file import load_settings, select_pipeline
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,7 +221,7 @@ def _completing_commands(options: str) -> Iterator[None]:
         yield
     except RolloutError as error:
         # Imported lazily: commands that only read files do not load the planner.
-        from gitops_rollout.report.printed_commands import complete_text  # noqa: PLC0415
+        from gitops_rollout.reconcile.report.printed_commands import complete_text  # noqa: PLC0415
 
         error.args = (complete_text(str(error), options),)
         raise

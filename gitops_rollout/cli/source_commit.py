@@ -4,15 +4,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.errors import Refused
-from gitops_rollout.git.local_trees import DiskTree
-from gitops_rollout.git.user_checkout import commit_new_files, list_ignored, list_uncommitted, push_head
-from gitops_rollout.onboarding.repository import Checkout, locate_checkout
-from gitops_rollout.onboarding.survey import SourceFiles
-from gitops_rollout.pipeline.connections import resolve_repository_url
-from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.infra.git.checkout import Checkout, locate_checkout
+from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.infra.git.user_checkout import commit_new_files, list_ignored, list_uncommitted, push_head
+from gitops_rollout.service.pipeline.connections import resolve_repository_url
+from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.source.retired_owners import RECORD_FILE, RetirementRecord, read_record
+from gitops_rollout.source.survey.folders import SourceFiles
 
 
 @dataclass(frozen=True, slots=True)

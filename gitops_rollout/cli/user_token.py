@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import (
     Credentials,
     OutputSettings,
@@ -19,7 +20,6 @@ from gitops_rollout.api.settings.settings import (
     SourceSettings,
 )
 from gitops_rollout.cli.printing.console import show_warning
-from gitops_rollout.errors import BadSettings
 
 USER_TOKEN = "GITOPS_ROLLOUT_USER_TOKEN"  # noqa: S105  # the name of a variable
 """The settings of either repository."""

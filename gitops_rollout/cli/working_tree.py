@@ -5,11 +5,11 @@ from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
-from gitops_rollout.diff.locations import Location
-from gitops_rollout.diff.read_side import SideReader
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.git.local_trees import DiskTree, ask_checkout, find_checkout
-from gitops_rollout.git.user_checkout import list_ignored
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.infra.git.local_trees import DiskTree, ask_checkout, find_checkout
+from gitops_rollout.infra.git.user_checkout import list_ignored
+from gitops_rollout.preview.diff.locations import Location
+from gitops_rollout.preview.diff.read_side import SideReader
 
 
 def find_working_tree() -> Path:

@@ -1,10 +1,10 @@
 """Find the workload that a command names in the report of a pass, or explain that there is none."""
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.workload_names import similar_names
-from gitops_rollout.errors import Refused
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.workloads.registry import workload_ref
 
 
 def find_workload(report: Report, target: SelectedWorkload) -> WorkloadReport:

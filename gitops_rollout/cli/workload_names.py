@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.kinds.validation.names import workload_stem
+from gitops_rollout.workloads.registry import kind_named
+from gitops_rollout.workloads.validation.names import workload_stem
 
 _REFERENCE = re.compile(
     r"\s*(?:(?P<kind>[^/\s]+)/)?(?P<name>[^/\s]+)(?:\s+(?:-n|--namespace)\s+(?P<ns>\S+))?\s*"

@@ -5,7 +5,6 @@ it.
 - `observe`: reads live objects and evaluates the conditions (facts) that a rollout waits for.
 - `apply`: applies the output branch and prunes removed objects, in place of Argo CD or Flux.
 - `sync_tools`: reads the objects of Flux and Argo CD, and takes objects over from them.
-- `status`: publishes each rollout's status as a RevisionRollout, and adds the sync status to reports.
 
 `argocd_tracking` reads the annotation that assigns an object to an Argo CD Application.
 """

@@ -11,10 +11,10 @@ from secrets import token_hex
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, parse_time
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.forge.commands.comments import Reply, ReplyResult
 from gitops_rollout.forge.merge_refusals import MergeAttempts
-from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.infra.cache.files import CacheFile
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 
 _SETTLE_SECONDS = 2.0
 """Update times have one-second resolution, so a later comment in the same second does not change them.

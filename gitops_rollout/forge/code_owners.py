@@ -5,7 +5,7 @@ reads the default branch's, whose paths are those of the source.
 """
 
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 
 _FOLDERS = (".github/", ".gitlab/", ".gitea/", ".forgejo/", "", "docs/")
 

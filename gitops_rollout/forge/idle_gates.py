@@ -15,9 +15,9 @@ from gitops_rollout.api.pull_request import PullRequest, PullRequestState, parse
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.providers.open_requests import QUIET_SECONDS
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.external_checks_section import AWAITING_VERDICT
-from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.output.gates.metadata import GateBranch
+from gitops_rollout.output.gates.text.external_checks_section import AWAITING_VERDICT
+from gitops_rollout.planner.state.external_checks import CheckState
 
 _POLLED = 10
 """The number of unchanged gates of each sort that one sync polls."""

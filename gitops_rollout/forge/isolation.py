@@ -10,10 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.cache import ForgeCache
-from gitops_rollout.gates.metadata import GateMetadata
+from gitops_rollout.output.gates.metadata import GateMetadata
 
 _PAUSE_MINUTES = 30
 _MAX_SECONDS_LOST = 20

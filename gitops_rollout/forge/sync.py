@@ -21,11 +21,11 @@ from datetime import datetime, timedelta
 from functools import cached_property
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
 from gitops_rollout.api.text.markdown import escape_markdown
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.executor import PROMOTE, CommandExecutor, CommandOutcome
 from gitops_rollout.forge.commands.handler import CommentCommandHandler
@@ -46,15 +46,20 @@ from gitops_rollout.forge.pull_requests.planner import (
 from gitops_rollout.forge.pull_requests.reviewer_requests import ReviewerRequests
 from gitops_rollout.forge.pull_requests.snapshot import QUEUE_REF_PREFIX, GateSnapshot, find_queue_commits
 from gitops_rollout.forge.results.publisher import ResultComments
-from gitops_rollout.gates.branches import GateOwner, is_outdated_gate, is_unedited_gate, read_open_gates
-from gitops_rollout.gates.groups import without_grouped_gates
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.pull_request_body import with_closing_note
-from gitops_rollout.ports import Forge, Repository
+from gitops_rollout.infra.ports import Forge, Repository
+from gitops_rollout.output.gates.branches import (
+    GateOwner,
+    is_outdated_gate,
+    is_unedited_gate,
+    read_open_gates,
+)
+from gitops_rollout.output.gates.groups import without_grouped_gates
+from gitops_rollout.output.gates.metadata import GateBranch
+from gitops_rollout.output.gates.text.pull_request_body import with_closing_note
+from gitops_rollout.planner.state.inputs import CommandKind
 from gitops_rollout.reconcile.gate_push import refused_branches
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.rollout.state.inputs import CommandKind
+from gitops_rollout.reconcile.report.pass_report import Report
 
 _REMINDER_MARK = "<!-- reminded -->"
 _REMINDER_ADVICE = "Its pods and GPUs stay allocated until you merge it or comment `/rollout abort`."

@@ -5,10 +5,10 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import ForgeSettings, Pipeline, Secret
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 
 _NOTICE = timedelta(days=14)
 

@@ -6,7 +6,7 @@ from itertools import groupby, takewhile
 
 from gitops_rollout.output.commit_message import read_trailers
 from gitops_rollout.output.lineage import Lineage
-from gitops_rollout.rollout.state.model import Rejected, State
+from gitops_rollout.planner.state.model import Rejected, State
 
 
 @dataclass(frozen=True, slots=True)

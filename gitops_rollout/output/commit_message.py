@@ -29,13 +29,13 @@ from gitops_rollout.api.text.controls import replace_controls, single_line
 from gitops_rollout.api.text.markdown import break_autolinks, break_closing_keywords
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.kinds.autoscalers.counts import observed_counts
 from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, Wording, read_summary
 from gitops_rollout.output.render.diff_text import component_display_name
-from gitops_rollout.rollout.state.inputs import Command, PublishedState
-from gitops_rollout.rollout.state.model import Health, State, encode_partition
-from gitops_rollout.rollout.state.quiet_steps import describe_quiet_steps
-from gitops_rollout.rollout.traffic.route_kinds import published_share
+from gitops_rollout.planner.state.inputs import Command, PublishedState
+from gitops_rollout.planner.state.model import Health, State, encode_partition
+from gitops_rollout.planner.state.quiet_steps import describe_quiet_steps
+from gitops_rollout.planner.traffic.route_kinds import published_share
+from gitops_rollout.workloads.autoscalers.counts import observed_counts
 
 _Summary = ChangeSummary | Wording | str
 

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Collection, Iterator
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import at, sequence, text
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.commit_message import SOURCE_TRAILER
 from gitops_rollout.output.listing import Output
 

@@ -8,17 +8,17 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.weakening import find_weakenings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.render.workload import copy_path
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, WorkloadLocation
-from gitops_rollout.revision.record import Revision, read_controller_revision, read_copy
-from gitops_rollout.rollout.state import rollout_file
-from gitops_rollout.rollout.state.gate import targets_former_stable
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state import rollout_file
+from gitops_rollout.planner.state.gate import targets_former_stable
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.workloads.revisions.record import Revision, read_controller_revision, read_copy
 
 
 @dataclass(frozen=True)

@@ -14,13 +14,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
+from gitops_rollout.api.documents.load import load_published
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import load_published
+from gitops_rollout.infra.ports import Entry, Repository
 from gitops_rollout.output.path_conflicts import find_path_conflict
 from gitops_rollout.output.render.root import CLUSTER, OTHERS, PassThroughListing, listed_resources
-from gitops_rollout.ports import Entry, Repository
-from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.planner.state.rollout_file import NAME
 
 AGGREGATES = (
     "kustomization.yaml",

@@ -7,13 +7,13 @@ the generated kustomizations list.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.root import CLUSTER, OTHERS, listed_resources
 from gitops_rollout.output.render.services_folder import SERVICES
-from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.planner.state.rollout_file import NAME
 
 WORKLOAD_SUBFOLDERS = ("capacity", "traffic")
 """A workload's subfolders: `capacity` for its objects and revisions, `traffic` for routing."""

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object, at, mapping, parse_natural, text
-from gitops_rollout.revision.record import LABEL_DOMAIN
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -3,12 +3,12 @@
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.documents.load import load_published
 from gitops_rollout.api.json_values import at, text
-from gitops_rollout.documents.load import load_published
+from gitops_rollout.infra.ports import Entry, Repository
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.render.root import is_generated_attributes, is_user_file
-from gitops_rollout.ports import Entry, Repository
-from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.planner.state.rollout_file import NAME
 
 _MAX_DEPTH = 20
 

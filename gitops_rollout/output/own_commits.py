@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
-from gitops_rollout.ports import Repository
+from gitops_rollout.infra.ports import Repository
 
 PARTIAL_TRAILER = "Other-Workloads: Unchecked"
 _SHORT_SEARCH, _LONG_SEARCH = 20, 10_000

@@ -4,7 +4,7 @@ Git would silently replace a file with a folder of the same name, or the reverse
 overwritten, so a pass checks for such conflicts before it writes.
 """
 
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 
 
 def find_path_conflict(trees: Trees, commit: str, path: str) -> str | None:

@@ -28,20 +28,20 @@ from functools import cache, partial
 from itertools import chain, takewhile
 
 from gitops_rollout.api.config_maps import ConfigMapVersion
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.documents.single_document import load_single, load_single_or_none
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.single_document import load_single, load_single_or_none
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.render.object_files import is_numbered
 from gitops_rollout.output.render.workload import copy_path
 from gitops_rollout.output.unrecorded_coordination import add_coordination
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, FolderAtCommit, WorkloadLocation
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import FindCopy, Revision, read_controller_revision, read_copy
-from gitops_rollout.rollout.state import rollout_file
-from gitops_rollout.rollout.state.gate import UNPROTECTED
-from gitops_rollout.rollout.state.inputs import FolderContents, PublishedState
-from gitops_rollout.rollout.state.model import RolloutFile
+from gitops_rollout.planner.state import rollout_file
+from gitops_rollout.planner.state.gate import UNPROTECTED
+from gitops_rollout.planner.state.inputs import FolderContents, PublishedState
+from gitops_rollout.planner.state.model import RolloutFile
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import FindCopy, Revision, read_controller_revision, read_copy
 
 
 @dataclass(frozen=True, slots=True)

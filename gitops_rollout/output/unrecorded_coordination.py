@@ -7,14 +7,14 @@ a field that Kthena keeps immutable. Records cannot change, so the field is adde
 
 from dataclasses import replace
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.modelserving.revision.coordination import COORDINATION_FIELD, coordination_in
-from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.workload import workload_path
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import RolloutFile
+from gitops_rollout.planner.state.model import RolloutFile
+from gitops_rollout.workloads.modelserving.revision.coordination import COORDINATION_FIELD, coordination_in
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.record import Revision
 
 
 def add_coordination(kind: Kind, file: RolloutFile, revisions: list[Revision]) -> list[Revision]:

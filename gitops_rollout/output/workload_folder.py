@@ -7,22 +7,22 @@ parsed rollout file if that is valid.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
-from gitops_rollout.kinds.validation.names import may_be_revision_object
+from gitops_rollout.infra.ports import Entry, Repository
 from gitops_rollout.output.path_conflicts import find_path_conflict
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
 from gitops_rollout.output.render.workload import generated_paths, workload_path
-from gitops_rollout.ports import Entry, Repository
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.state import rollout_file
-from gitops_rollout.rollout.state.inputs import FolderContents
-from gitops_rollout.rollout.state.model import RolloutFile
-from gitops_rollout.rollout.state.rollout_file import NAME
-from gitops_rollout.traffic.objects import route_backends
+from gitops_rollout.planner.state import rollout_file
+from gitops_rollout.planner.state.inputs import FolderContents
+from gitops_rollout.planner.state.model import RolloutFile
+from gitops_rollout.planner.state.rollout_file import NAME
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.objects import route_backends
+from gitops_rollout.workloads.validation.names import may_be_revision_object
 
 MAX_FOLDER_VERSIONS = 200
 """How many versions of a folder are searched: far more than one rollout creates, but still a bound."""

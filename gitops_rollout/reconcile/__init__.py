@@ -8,7 +8,7 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
   mass deletion, from reaching the cluster. `lost_state` protects workloads that run from an earlier output.
   `dropped_folders` keeps unreferenced source folders switched off, and `chart_record` records the digests of
   remote charts.
-- Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `rules` decides.
+- Plan. `workload_planner` gathers one workload's inputs, `planning` adds observations, and `guards` decides.
   `concurrency` and `environments` make rollouts wait for each other, and `rendered_plan` turns a plan into
   file changes, which `decisions` collects. `clearance` applies the rules of `after`. For that,
   `shared_values` relates a change to another pipeline's, and `trials` finds how it has fared there, from that
@@ -19,8 +19,9 @@ Start with `Reconciler` in `reconciler`. A pass has three stages:
 `urgent` is a shorter pass, which publishes aborts and automatic rollbacks without reading the source.
 `watching` replaces a pass while the output branch is unavailable, and `stop_advice` builds its commands.
 
-The subpackage `objects` handles everything outside the workload folders, and `upstream` the API server's dry
-run. `gate_groups` runs after the pass and `gate_approval` implements `gate approve`. Only these two and the
-write stage push. `pass_cache` uses local files, and `planning` queries the cluster and metrics.
-`rendered_plan` and `desired_state` do no I/O of their own.
+`report` describes the result for users, and `cluster_status` mirrors it to RevisionRollouts. The subpackage
+`objects` handles everything outside the workload folders, and `upstream` the API server's dry run.
+`gate_groups` runs after the pass and `gate_approval` implements `gate approve`. Only these two and the write
+stage push. `pass_cache` uses local files, and `planning` queries the cluster and metrics. `rendered_plan` and
+`desired_state` do no I/O of their own.
 """

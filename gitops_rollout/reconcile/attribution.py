@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable, Iterator
 
-from gitops_rollout.kinds.autoscalers.counts import with_observed_counts
 from gitops_rollout.output.commit_message import CHANGED_BY
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.source.change_search import Aspect, ChangeSearch
+from gitops_rollout.workloads.autoscalers.counts import with_observed_counts
 
 
 def author_trailers(search: ChangeSearch | None, reports: Iterable[WorkloadReport]) -> Iterator[str]:

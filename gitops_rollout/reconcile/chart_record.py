@@ -6,9 +6,9 @@ A digest stays when its version is no longer used, so that a return to that vers
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.listing import Output
 from gitops_rollout.source.helm.remote_charts import RECORD_FILE, Digests
 from gitops_rollout.source.parsed_source import ObjectKey, Source

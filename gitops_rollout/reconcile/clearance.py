@@ -8,22 +8,22 @@ it in all connected pipelines, except those before the one where that happened.
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.pipeline_graph import After, list_earlier, list_watched
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.planner.state.inputs import PlanInput
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.origin import find_origin
+from gitops_rollout.planner.state.pipeline_order import Clearance
+from gitops_rollout.planner.state.veto import Veto
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord
 from gitops_rollout.reconcile.shared_values import Change
 from gitops_rollout.reconcile.trials import FAILURES, Outcome, Result, Trial, judge_veto
-from gitops_rollout.revision.changed_fields import Field, FieldValues, describe_fields, pair_fields
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.origin import find_origin
-from gitops_rollout.rollout.state.pipeline_order import Clearance
-from gitops_rollout.rollout.state.veto import Veto
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.changed_fields import Field, FieldValues, describe_fields, pair_fields
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import Revision
 
 
 @dataclass(frozen=True, slots=True)

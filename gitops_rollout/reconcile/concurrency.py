@@ -17,17 +17,17 @@ from datetime import UTC, datetime
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.planner.state.gate import targets_former_stable
+from gitops_rollout.reconcile.guards.contender import Contender
+from gitops_rollout.reconcile.guards.managed_pods import ManagedPods
+from gitops_rollout.reconcile.guards.neighbours import may_make_room
+from gitops_rollout.reconcile.guards.turns import assign_turns, find_demands, find_slot_hold
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.rules.contender import Contender
-from gitops_rollout.reconcile.rules.managed_pods import ManagedPods
-from gitops_rollout.reconcile.rules.neighbours import may_make_room
-from gitops_rollout.reconcile.rules.turns import assign_turns, find_demands, find_slot_hold
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.gate import targets_former_stable
+from gitops_rollout.workloads.registry import workload_ref
 
 WorkloadDecision = tuple[WorkloadLocation, WorkloadReport | RenderedPlan | WaitingRollout]
 """A workload's location with its rendered plan, its reused report, or a report of why it has no plan."""

@@ -10,16 +10,16 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.reconcile.objects.packed_needs import PackedNeeds
 from gitops_rollout.reconcile.objects.renames import warn_of_renames
 from gitops_rollout.reconcile.objects.still_needed import needs_of
 from gitops_rollout.reconcile.publisher import Publisher, StagedWorkload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.revision.config_maps import plain_names_in
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.workloads.revisions.config_maps import plain_names_in
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

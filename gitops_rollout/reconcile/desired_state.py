@@ -18,13 +18,13 @@ from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import parse_workload_reference
+from gitops_rollout.planner.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
+from gitops_rollout.planner.state.inputs import Desired, Presence
 from gitops_rollout.reconcile.objects.opted_out import find_opted_out
-from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
-from gitops_rollout.rollout.state.inputs import Desired, Presence
 from gitops_rollout.source.broken.suspects import list_unseen_releases
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import parse_workload_reference
 
 MOVED_FROM = "gitops-rollout.io/moved-from"
 """The annotation with which a renamed or moved spec names the workload that it replaces."""

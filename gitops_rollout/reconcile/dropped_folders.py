@@ -7,10 +7,10 @@ output branch, until the folder is listed again, named in `source.paths` or remo
 from contextlib import suppress
 from dataclasses import replace
 
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.dropped_folders import list_source_commits, read_dropped_folders
 from gitops_rollout.output.listing import Output
-from gitops_rollout.ports import Repository
 from gitops_rollout.source.kustomize.dropped import find_dropped
 from gitops_rollout.source.reader import SourceReader
 

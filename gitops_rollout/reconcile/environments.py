@@ -13,24 +13,23 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.pipeline_graph import list_earlier, list_watched
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.planner.plan import Plan, plan
+from gitops_rollout.planner.state.gate import REPLICAS, targets_former_stable
+from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
+from gitops_rollout.planner.state.pipeline_order import Clearance, PipelineOrder
 from gitops_rollout.reconcile.clearance import ClearanceJudge, describe_unreadable
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord, WorkloadRecord
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Reason
+from gitops_rollout.reconcile.report.workload_status import Tense, status_of
 from gitops_rollout.reconcile.snapshot import list_workloads
 from gitops_rollout.reconcile.trials import Outcome, Result
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.reasons import Reason
-from gitops_rollout.report.workload_status import Tense, status_of
-from gitops_rollout.rollout.plan import Plan, plan
-from gitops_rollout.rollout.state.gate import REPLICAS, targets_former_stable
-from gitops_rollout.rollout.state.inputs import PlanInput, PublishedState
-from gitops_rollout.rollout.state.pipeline_order import Clearance, PipelineOrder
 from gitops_rollout.source.counterparts import (
     COUNTERPART_ANNOTATION,
     NamedCounterparts,
@@ -38,6 +37,7 @@ from gitops_rollout.source.counterparts import (
     infer_counterparts,
 )
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.registry import workload_ref
 
 COUNTERPART_UNKNOWN = "COUNTERPART_UNKNOWN"
 

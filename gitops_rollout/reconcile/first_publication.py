@@ -13,23 +13,23 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.references import find_references
-from gitops_rollout.passthrough.selectors import sender_keys_by_namespace
-from gitops_rollout.ports import Content, NewCommit, StoredBlob
+from gitops_rollout.infra.ports import Content, NewCommit, StoredBlob
+from gitops_rollout.planner.plan import Plan, plan_initial_state
+from gitops_rollout.planner.state.gate import COMPLETE
+from gitops_rollout.planner.state.inputs import PlanInput
+from gitops_rollout.planner.state.pipeline_order import Clearance
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.pipeline_record import PipelineRecord, WorkloadRecord
-from gitops_rollout.revision.config_maps import bind_config_maps
-from gitops_rollout.rollout.plan import Plan, plan_initial_state
-from gitops_rollout.rollout.state.gate import COMPLETE
-from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.pipeline_order import Clearance
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.source.passthrough.selectors import sender_keys_by_namespace
+from gitops_rollout.workloads.changes.references import find_references
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.config_maps import bind_config_maps
 
 _MAX_STABLES = 3
 """How many stable revisions of each earlier pipeline are tried. Each may cost a build."""

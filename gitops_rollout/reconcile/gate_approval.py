@@ -8,15 +8,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import Refused
-from gitops_rollout.gates.branches import base_of_gate, is_unedited_gate, without_drafts
-from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.infra.ports import NewCommit, RefUpdate, Repository
+from gitops_rollout.output.gates.branches import base_of_gate, is_unedited_gate, without_drafts
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import NewCommit, RefUpdate, Repository
 from gitops_rollout.reconcile.rendered_plan import diff_files
+from gitops_rollout.workloads.registry import kind_named
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,20 +9,20 @@ groups.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import Refused
-from gitops_rollout.gates.branches import GateOwner, base_of_gate, read_open_gates
-from gitops_rollout.gates.groups import plan_groups, without_grouped_gates
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.group_gate import render_group_message
-from gitops_rollout.gates.text.message_layout import add_base_trailer
-from gitops_rollout.kinds.registry import kind_named, workload_ref
+from gitops_rollout.infra.ports import Content, NewCommit, RefUpdate, Repository
+from gitops_rollout.output.gates.branches import GateOwner, base_of_gate, read_open_gates
+from gitops_rollout.output.gates.groups import plan_groups, without_grouped_gates
+from gitops_rollout.output.gates.metadata import GateBranch
+from gitops_rollout.output.gates.text.group_gate import render_group_message
+from gitops_rollout.output.gates.text.message_layout import add_base_trailer
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Content, NewCommit, RefUpdate, Repository
 from gitops_rollout.reconcile.gate_approval import GateToMerge
 from gitops_rollout.reconcile.gate_push import GatePushes
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.rendered_plan import diff_files
+from gitops_rollout.workloads.registry import kind_named, workload_ref
 
 
 @dataclass(frozen=True, slots=True)

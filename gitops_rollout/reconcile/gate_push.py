@@ -6,12 +6,12 @@ A server may refuse a single branch, for example while its pull request waits in
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.errors import BranchProtected, PushRejected
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.errors import BranchProtected, PushRejected
-from gitops_rollout.gates.blocking_branch import describe_blocking_branch
-from gitops_rollout.ports import RefUpdate, Repository
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.infra.ports import RefUpdate, Repository
+from gitops_rollout.output.gates.blocking_branch import describe_blocking_branch
+from gitops_rollout.reconcile.report.pass_report import Report
 
 _MAX_REFUSALS = 20
 """After this many, a rule probably covers all gates, and finding each refused one would only cost time."""

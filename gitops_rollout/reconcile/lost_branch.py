@@ -7,17 +7,17 @@ were based on it, or any ref that contains this pipeline's rollout files.
 
 from collections.abc import Iterator, Mapping
 
+from gitops_rollout.api.documents.load import load_published
+from gitops_rollout.api.errors import PushRejected, Refused
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import load_published
-from gitops_rollout.errors import PushRejected, Refused
-from gitops_rollout.gates.branches import GateOwner, gates_of_output
-from gitops_rollout.kinds.validation.names import workload_stem
+from gitops_rollout.infra.ports import Repository, Trees
+from gitops_rollout.output.gates.branches import GateOwner, gates_of_output
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.render.object_files import is_numbered
-from gitops_rollout.ports import Repository, Trees
+from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.rollout_file import NAME
+from gitops_rollout.workloads.validation.names import workload_stem
 
 _BRANCHES_AND_TAGS = ("refs/heads/*", "refs/tags/*")
 

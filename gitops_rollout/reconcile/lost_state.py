@@ -6,25 +6,25 @@ over the versions that were published for the running pods. So a new output is w
 
 from collections.abc import Iterator, Mapping
 
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.autoscalers import targets
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.passthrough.ways_in import selects
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 from gitops_rollout.reconcile.decisions import PassDecisions
+from gitops_rollout.reconcile.guards.recovery.plan import Unrecovered
 from gitops_rollout.reconcile.lost_branch import find_earlier_outputs
 from gitops_rollout.reconcile.objects.passthrough import object_path
-from gitops_rollout.reconcile.rules.recovery.plan import Unrecovered
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.report.pass_report import WorkloadReport
 from gitops_rollout.source.config_maps import config_map_key
 from gitops_rollout.source.parsed_source import ObjectKey, Source
-from gitops_rollout.traffic.neighbours import backend_selector
+from gitops_rollout.source.passthrough.ways_in import selects
+from gitops_rollout.workloads.autoscalers import targets
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.routes.neighbours import backend_selector
 
 OUTPUT_HELD = Problem(
     code="ADOPT_BLOCKED",

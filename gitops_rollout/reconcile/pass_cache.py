@@ -20,7 +20,7 @@ from pydantic import AwareDatetime
 
 from gitops_rollout import __version__
 from gitops_rollout.api.settings.settings import Pipeline, Settings
-from gitops_rollout.cache.files import CacheFile
+from gitops_rollout.infra.cache.files import CacheFile
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 

@@ -11,38 +11,42 @@ from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.targets import describe_targets
 from gitops_rollout.api.text.markdown import break_autolinks, code_span
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.gates.text.context import GateContext
-from gitops_rollout.gates.text.message_layout import command_target, render_gate_message
-from gitops_rollout.gates.text.rollback_notice import RollbackCause, is_abandoning_candidate, is_rollback
-from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.commit_message import command_trailers, read_trailers
+from gitops_rollout.output.gates.text.context import GateContext
+from gitops_rollout.output.gates.text.message_layout import command_target, render_gate_message
+from gitops_rollout.output.gates.text.rollback_notice import (
+    RollbackCause,
+    is_abandoning_candidate,
+    is_rollback,
+)
 from gitops_rollout.output.lineage import Lineage
-from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED
-from gitops_rollout.passthrough.attachments.objectives import OBJECTIVE_ON_ONE_POOL
-from gitops_rollout.passthrough.selectors import LAST_PODS_SELECTED
-from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
-from gitops_rollout.ports import Repository
+from gitops_rollout.planner.phases.source_spec.succession import NOT_RUN_ELSEWHERE
+from gitops_rollout.planner.plan import Plan
+from gitops_rollout.planner.state.external_checks import external_checks
+from gitops_rollout.planner.state.facts import FactType
+from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.origin import as_requested
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
+from gitops_rollout.reconcile.guards.growth import NO_NEW_GROUPS
+from gitops_rollout.reconcile.guards.stable_guard import SELECTORS_UNCHECKED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.reconcile.rules.growth import NO_NEW_GROUPS
-from gitops_rollout.reconcile.rules.stable_guard import SELECTORS_UNCHECKED
-from gitops_rollout.report.conditions import AWAITED_FACTS
-from gitops_rollout.report.merge_reasons import MERGE_REASONS
-from gitops_rollout.revision.describe import describe_revision
-from gitops_rollout.rollout.phases.source_spec.succession import NOT_RUN_ELSEWHERE
-from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.external_checks import external_checks
-from gitops_rollout.rollout.state.facts import FactType
-from gitops_rollout.rollout.state.gate import Gate
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.origin import as_requested
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.conditions import AWAITED_FACTS
+from gitops_rollout.reconcile.report.merge_reasons import MERGE_REASONS
 from gitops_rollout.source.hydrator import read_dry_commit
 from gitops_rollout.source.lint.pairing import PAIRS_MIXED
+from gitops_rollout.source.passthrough.attachments.findings import POLICY_NOT_ATTACHED
+from gitops_rollout.source.passthrough.attachments.objectives import OBJECTIVE_ON_ONE_POOL
+from gitops_rollout.source.passthrough.selectors import LAST_PODS_SELECTED
+from gitops_rollout.source.passthrough.stale_selectors import GRAPH_RENAMED
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
-from gitops_rollout.traffic.kthena.resolve import ROUTE_BYPASSED
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.describe import describe_revision
+from gitops_rollout.workloads.routes.kthena.resolve import ROUTE_BYPASSED
 
 _REVIEWER_CODES = (
     *MERGE_REASONS,

@@ -5,23 +5,23 @@ from dataclasses import dataclass, field
 from functools import cached_property, partial
 
 from gitops_rollout.api.config_maps import ConfigMapVersion, look_alike
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.references import find_readable_keys
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.attempts import AttemptRecord, read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Repository
-from gitops_rollout.revision.changed_fields import FieldValues, read_revision
-from gitops_rollout.revision.config_maps import bind_config_maps, plain_config_maps
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import SourceReader
+from gitops_rollout.workloads.changes.references import find_readable_keys
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.changed_fields import FieldValues, read_revision
+from gitops_rollout.workloads.revisions.config_maps import bind_config_maps, plain_config_maps
+from gitops_rollout.workloads.revisions.record import Revision
 
 
 @dataclass

@@ -10,22 +10,22 @@ Terms:
 from collections.abc import Callable
 from dataclasses import replace
 
-from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.cluster.observe.config_maps import add_live_config_maps
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.reconcile.rules.recovery.other_writers import why_not_ours, why_sync_would_prune
-from gitops_rollout.reconcile.rules.recovery.plan import Unrecovered, plan_recovery
-from gitops_rollout.reconcile.rules.service_discovery import with_followed_services
+from gitops_rollout.planner.plan import Plan, plan, plan_initial_state
+from gitops_rollout.planner.state.inputs import LiveWorkload, PlanInput, PublishedState
+from gitops_rollout.planner.strategies.autoscaling import autoscaled_components
+from gitops_rollout.reconcile.guards.recovery.other_writers import why_not_ours, why_sync_would_prune
+from gitops_rollout.reconcile.guards.recovery.plan import Unrecovered, plan_recovery
+from gitops_rollout.reconcile.guards.service_discovery import with_followed_services
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.plan import Plan, plan, plan_initial_state
-from gitops_rollout.rollout.state.inputs import LiveWorkload, PlanInput, PublishedState
-from gitops_rollout.rollout.strategies.autoscaling import autoscaled_components
 
 
 def add_observations(

@@ -15,9 +15,12 @@ from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.memoize import shared_copy, shared_value
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.gates.branches import (
+from gitops_rollout.infra.ports import Content, NewCommit, RefUpdate, Repository
+from gitops_rollout.output.commit_message import CommitOrigin, cleanup_message, commit_message
+from gitops_rollout.output.gates.branches import (
     DesiredGate,
     GateBranchPlan,
     GateOwner,
@@ -25,16 +28,18 @@ from gitops_rollout.gates.branches import (
     is_unedited_gate,
     plan_gate_branches,
 )
-from gitops_rollout.gates.manual_edits import merged_with_edit
-from gitops_rollout.gates.text.message_layout import add_base_trailer
-from gitops_rollout.output.commit_message import CommitOrigin, cleanup_message, commit_message
+from gitops_rollout.output.gates.manual_edits import merged_with_edit
+from gitops_rollout.output.gates.text.message_layout import add_base_trailer
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.listing import AGGREGATES
 from gitops_rollout.output.render.flux import FLUX_FILES
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.services_folder import SERVICES
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Content, NewCommit, RefUpdate, Repository
+from gitops_rollout.planner.plan import Progress
+from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.planner.state.model import Published, State
 from gitops_rollout.reconcile.gate_push import GatePushes
 from gitops_rollout.reconcile.pending_gate import PendingGate
 from gitops_rollout.reconcile.rendered_plan import (
@@ -43,13 +48,8 @@ from gitops_rollout.reconcile.rendered_plan import (
     offered_impact,
     revision_display_names,
 )
-from gitops_rollout.report.outline import build_outline
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.plan import Progress
-from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.rollout.state.model import Published, State
-from gitops_rollout.semantics.memoize import shared_copy, shared_value
+from gitops_rollout.reconcile.report.outline import build_outline
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.source.parsed_source import Source
 
 GATE_REF_PATTERN = f"{gates.GATE_REF_PREFIX}/*"

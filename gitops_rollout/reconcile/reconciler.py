@@ -14,14 +14,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, partial
 
-from gitops_rollout.analysis.observer import MetricsObserver
-from gitops_rollout.api.hold import Hold
-from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
-from gitops_rollout.errors import (
+from gitops_rollout.api.errors import (
     BranchProtected,
     CredentialsRefused,
     PushRejected,
@@ -30,18 +23,26 @@ from gitops_rollout.errors import (
     RepositoryUnfit,
     UnknownWorkload,
 )
-from gitops_rollout.gates.branches import GateOwner, read_open_gates
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.net.progress import report_progress
+from gitops_rollout.api.hold import Hold
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.checks.metrics.observer import MetricsObserver
+from gitops_rollout.checks.probe.prober import Prober
+from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
+from gitops_rollout.infra.net.progress import report_progress
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.commit_message import command_trailers
 from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
+from gitops_rollout.output.gates.branches import GateOwner, read_open_gates
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Repository
-from gitops_rollout.probe.prober import Prober
+from gitops_rollout.planner.state.gate import gate_ref_prefix
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.reconcile.attribution import author_trailers
 from gitops_rollout.reconcile.chart_record import read_chart_record, with_recorded_charts
 from gitops_rollout.reconcile.concurrency import WorkloadDecision, decide_within_limit
@@ -49,6 +50,8 @@ from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import build_desired_state
 from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
+from gitops_rollout.reconcile.guards.outage import Outage
+from gitops_rollout.reconcile.guards.stop_marks import describe_order
 from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
@@ -83,9 +86,8 @@ from gitops_rollout.reconcile.publisher import (
 )
 from gitops_rollout.reconcile.removal_guard import guard_removals, hold_objects
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.reuse import AtRest, DecisionReuse
-from gitops_rollout.reconcile.rules.outage import Outage
-from gitops_rollout.reconcile.rules.stop_marks import describe_order
 from gitops_rollout.reconcile.snapshot import (
     RemoteRefs,
     Snapshot,
@@ -97,13 +99,11 @@ from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
 from gitops_rollout.reconcile.upstream.unread_crd import without_excused
 from gitops_rollout.reconcile.waiting_rollouts import ReportStore, WaitingRollout, WaitingRollouts
 from gitops_rollout.reconcile.workload_planner import WorkloadPlanner
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.gate import gate_ref_prefix
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.parsed_source import Source, unreachable_source
 from gitops_rollout.source.reader import SourceReader
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
 
 MAX_PUSH_ATTEMPTS = 5
 """Number of attempts per pass when somebody else pushes to the output branch first."""

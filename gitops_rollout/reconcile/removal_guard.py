@@ -22,17 +22,15 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, replace
 from posixpath import commonpath
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.render.root import REMOVALS_HELD_TEXT
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough.deletion_confirmations import entry_names, match_confirmations
-from gitops_rollout.passthrough.display_names import object_name
-from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
-from gitops_rollout.ports import Repository
+from gitops_rollout.planner.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
+from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.reconcile.desired_state import workload_item
 from gitops_rollout.reconcile.objects.passthrough import RemovedObject, object_item, object_path
 from gitops_rollout.reconcile.objects.still_needed import (
@@ -42,9 +40,11 @@ from gitops_rollout.reconcile.objects.still_needed import (
     still_needed_files,
 )
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
-from gitops_rollout.rollout.state.inputs import PublishedState
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.deletion_confirmations import entry_names, match_confirmations
+from gitops_rollout.source.passthrough.display_names import object_name
+from gitops_rollout.source.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
 
 _MAX_COMMITS = 20
 """How far back the source is searched for the commit of a removal. Older removals count as one commit."""

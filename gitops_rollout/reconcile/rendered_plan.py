@@ -13,31 +13,31 @@ from gitops_rollout.api.impact import Impact, Verdict
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.kinds.autoscalers.counts import observed_counts
-from gitops_rollout.kinds.config_map_diff import compare_specs
-from gitops_rollout.kinds.own_counts import separate_scaling
-from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.change_summary import ChangeSummary
 from gitops_rollout.output.commit_message import summarize_transition
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.workload import inventory, render_gate_folder, render_workload_folder
-from gitops_rollout.reconcile.rules.recovery.plan import RecoveredPlan
-from gitops_rollout.revision.describe import describe_revision
-from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.controller_profile import record_profile
-from gitops_rollout.rollout.phases.source_spec import image_updates, replica_ownership, resizing
-from gitops_rollout.rollout.plan import Plan, needs_commit, stamp_plan
-from gitops_rollout.rollout.state import gate as gates
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import Fence, State
-from gitops_rollout.rollout.state.origin import as_requested
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.rollout_file import folder_digest, highest_seq
-from gitops_rollout.rollout.strategies.bounds import replica_bounds
-from gitops_rollout.rollout.strategies.own_sizes import controls_of
-from gitops_rollout.rollout.strategies.parallel.creation import parallel_impact
-from gitops_rollout.rollout.strategies.parallel.surge import policy_towards
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.controller_profile import record_profile
+from gitops_rollout.planner.phases.source_spec import image_updates, replica_ownership, resizing
+from gitops_rollout.planner.plan import Plan, needs_commit, stamp_plan
+from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import Fence, State
+from gitops_rollout.planner.state.origin import as_requested
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.rollout_file import folder_digest, highest_seq
+from gitops_rollout.planner.strategies.bounds import replica_bounds
+from gitops_rollout.planner.strategies.own_sizes import controls_of
+from gitops_rollout.planner.strategies.parallel.creation import parallel_impact
+from gitops_rollout.planner.strategies.parallel.surge import policy_towards
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.reconcile.guards.recovery.plan import RecoveredPlan
+from gitops_rollout.workloads.autoscalers.counts import observed_counts
+from gitops_rollout.workloads.config_map_diff import compare_specs
+from gitops_rollout.workloads.own_counts import separate_scaling
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.describe import describe_revision
+from gitops_rollout.workloads.revisions.history import History
 
 FileChanges = Mapping[str, bytes | None]
 """File contents by path relative to a workload's folder; None removes the file."""

@@ -14,9 +14,9 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.reconcile.decisions import CarriedOver, PassDecisions
 from gitops_rollout.reconcile.pass_cache import PassCache
+from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.snapshot import RemoteRefs, Snapshot
 from gitops_rollout.reconcile.waiting_rollouts import WaitingRollout, WaitingRollouts
-from gitops_rollout.report.pass_report import Report
 
 
 @dataclass(frozen=True, slots=True)

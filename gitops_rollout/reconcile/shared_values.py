@@ -18,11 +18,11 @@ from functools import cached_property
 
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.output.attempts import AttemptRecord
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
-from gitops_rollout.revision.changed_fields import Field, FieldValues, align_names, compare_fields
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.workloads.revisions.changed_fields import Field, FieldValues, align_names, compare_fields
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import Revision
 
 Value = tuple[Json, ...] | None
 """The value of a field; None if a spec lacks it."""

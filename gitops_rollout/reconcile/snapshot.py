@@ -20,11 +20,8 @@ from pydantic import TypeAdapter
 from gitops_rollout import __version__
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers, SyncTools
-from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.worker_counts import has_no_workers
+from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.output.lineage import parse_state
 from gitops_rollout.output.listing import Output, read_workload_kind
 from gitops_rollout.output.own_commits import OwnCommits
@@ -36,10 +33,11 @@ from gitops_rollout.output.published_state import (
 )
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough.pod_selectors import PodSelector, may_select_pods, read_source_selectors
-from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.selectors import SENDING_KINDS, sender_keys_by_namespace
-from gitops_rollout.passthrough.ways_in import SenderIndex
+from gitops_rollout.planner.phases.waking import has_fixed_workers
+from gitops_rollout.planner.state.format_version import FORMAT
+from gitops_rollout.planner.state.gate import gate_ref_prefix
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.config_maps import PassConfigMaps
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
@@ -47,14 +45,20 @@ from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.rollout.phases.waking import has_fixed_workers
-from gitops_rollout.rollout.state.format_version import FORMAT
-from gitops_rollout.rollout.state.gate import gate_ref_prefix
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.ineffective import lint_source
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.pod_selectors import (
+    PodSelector,
+    may_select_pods,
+    read_source_selectors,
+)
+from gitops_rollout.source.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.source.passthrough.selectors import SENDING_KINDS, sender_keys_by_namespace
+from gitops_rollout.source.passthrough.ways_in import SenderIndex
+from gitops_rollout.workloads.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.worker_counts import has_no_workers
 
 
 @dataclass(frozen=True, slots=True)

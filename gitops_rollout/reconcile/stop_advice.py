@@ -13,12 +13,12 @@ from gitops_rollout.cluster.sync_tools.syncers import Syncer, SyncTools
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.reconcile.rules.live_changes import Effect, LiveChange, LiveChanges
-from gitops_rollout.reconcile.rules.stop_marks import is_recorded
+from gitops_rollout.planner.state.emergency_stop import MARK, EmergencyStop
+from gitops_rollout.planner.state.rollout_file import BadRolloutFile, parse_rollout_file
+from gitops_rollout.reconcile.guards.live_changes import Effect, LiveChange, LiveChanges
+from gitops_rollout.reconcile.guards.stop_marks import is_recorded
+from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED, StopStep
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.report.due_rollback import SYNC_PAUSED, StopStep
-from gitops_rollout.rollout.state.emergency_stop import MARK, EmergencyStop
-from gitops_rollout.rollout.state.rollout_file import BadRolloutFile, parse_rollout_file
 
 
 def sync_context(pipeline: Pipeline) -> str | None:

@@ -12,15 +12,20 @@ from functools import cached_property
 
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.gates.text.rollback_notice import describe_failure
-from gitops_rollout.kinds.own_counts import list_counts
 from gitops_rollout.output.attempts import AttemptRecord
+from gitops_rollout.output.gates.text.rollback_notice import describe_failure
+from gitops_rollout.planner.state.check_verdict import single_line
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.veto import Veto
 from gitops_rollout.reconcile.pipeline_record import WorkloadRecord
 from gitops_rollout.reconcile.shared_values import Change, SharedValues, Value
-from gitops_rollout.revision.changed_fields import Field, FieldValues, compare_fields, describe_fields
-from gitops_rollout.rollout.state.check_verdict import single_line
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.veto import Veto
+from gitops_rollout.workloads.own_counts import list_counts
+from gitops_rollout.workloads.revisions.changed_fields import (
+    Field,
+    FieldValues,
+    compare_fields,
+    describe_fields,
+)
 
 
 class Result(Enum):

@@ -14,18 +14,20 @@ from datetime import datetime
 from functools import partial
 
 from gitops_rollout.api.config_maps import ConfigMapStatus, SourceConfigMap
+from gitops_rollout.api.documents.published_manifest import read_object
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.git.transport import limit_timeouts
-from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.infra.git.transport import limit_timeouts
 from gitops_rollout.output.commit_message import CommitOrigin
 from gitops_rollout.output.config_map_mode import mode_trailers, with_recorded_mode
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
 from gitops_rollout.output.own_commits import PARTIAL_TRAILER, OwnCommits
 from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.reconcile.decisions import PassDecisions
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
@@ -35,14 +37,12 @@ from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN, Publisher, gate_refs_by_workload
 from gitops_rollout.reconcile.reconciler import Reconciler, is_descendant, retry_lost_races
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.rollout_file import NAME
 from gitops_rollout.source.config_maps import classify_config_map, config_map_key
 from gitops_rollout.source.parsed_source import unreachable_source
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED, warn_of_config_maps
+from gitops_rollout.workloads.protocol import Kind
 
 MAX_CANARIES = 20
 """How many running rollouts one urgent pass checks for failure. Aborts in progress are always planned."""

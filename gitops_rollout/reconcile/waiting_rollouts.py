@@ -15,19 +15,19 @@ from functools import cache, cached_property, lru_cache
 
 from pydantic import TypeAdapter
 
-from gitops_rollout.analysis.observer import MetricsObserver, StepChecks
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import Cache
+from gitops_rollout.checks.metrics.observer import MetricsObserver, StepChecks
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_log import ReadLog
+from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.planner.state.facts import Answer, Fact, Finding
 from gitops_rollout.reconcile.pass_cache import fingerprint
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer, Fact, Finding
 
 MAX_AGE = timedelta(hours=1)
 """A report is not reused for longer, whatever its plan says."""

@@ -1,7 +1,7 @@
 """Watch the rollouts of a pipeline whose output branch cannot be read or written.
 
 It reads the last known commit from the clone, and writes nothing to it, so it also works on a full disk.
-`rules.outage` judges each rollout. A due rollback is applied if the pipeline applies its output, and is
+`guards.outage` judges each rollout. A due rollback is applied if the pipeline applies its output, and is
 otherwise described as commands.
 """
 
@@ -9,36 +9,36 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
+from gitops_rollout.api.documents.published_manifest import read_object
+from gitops_rollout.api.errors import ClusterUnavailable, Refused
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.errors import ClusterUnavailable, Refused
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.reconcile.objects.passthrough import object_path
-from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
-from gitops_rollout.reconcile.publisher import build_report
-from gitops_rollout.reconcile.reconciler import Reconciler
-from gitops_rollout.reconcile.rendered_plan import render_plan
-from gitops_rollout.reconcile.rules.live_changes import (
+from gitops_rollout.planner.plan import Plan
+from gitops_rollout.planner.state.emergency_stop import EmergencyStop
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.reconcile.guards.live_changes import (
     Effect,
     LiveChange,
     LiveChanges,
     Versions,
     find_live_changes,
 )
-from gitops_rollout.reconcile.rules.outage import Outage, Watch, Watched
+from gitops_rollout.reconcile.guards.outage import Outage, Watch, Watched
+from gitops_rollout.reconcile.objects.passthrough import object_path
+from gitops_rollout.reconcile.objects.service_publishing import ServiceRewriter
+from gitops_rollout.reconcile.publisher import build_report
+from gitops_rollout.reconcile.reconciler import Reconciler
+from gitops_rollout.reconcile.rendered_plan import render_plan
+from gitops_rollout.reconcile.report.due_rollback import DueRollback, StopStep
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.stop_advice import StopCommands, warn_of_paused_syncs
 from gitops_rollout.reconcile.urgent import has_rollout, read_output_snapshot
-from gitops_rollout.report.due_rollback import DueRollback, StopStep
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic.route_kinds import route_of
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.workloads.registry import workload_ref
 
 ApplyStop = Callable[[Snapshot, Sequence[LiveChange]], Sequence[Problem]]
 _HOLD = Hold(HoldKind.OUTPUT_UNAVAILABLE, "the output branch, which cannot be read or written")

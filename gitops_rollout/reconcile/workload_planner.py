@@ -5,46 +5,46 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 
-from gitops_rollout.analysis.observer import MetricsObserver
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.hold import Hold
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.checks.metrics.observer import MetricsObserver
+from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.own_objects import injected_labels
 from gitops_rollout.cluster.sync_tools.sync_state import add_sync_state
-from gitops_rollout.errors import Refused
-from gitops_rollout.gates.text.message_layout import command_target
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection
+from gitops_rollout.output.gates.text.message_layout import command_target
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import path_taken_problem
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.probe.prober import Prober
+from gitops_rollout.planner.plan import Plan
+from gitops_rollout.planner.state.gate import ATTACH, COMPLETE
+from gitops_rollout.planner.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
+from gitops_rollout.planner.traffic.routing import changed_components
 from gitops_rollout.reconcile.desired_state import DesiredState
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.first_publication import plan_first_publication
+from gitops_rollout.reconcile.guards.decide import decide
+from gitops_rollout.reconcile.guards.idle_routes import start_routes_idle
+from gitops_rollout.reconcile.guards.outage import Outage, Watch, watch
+from gitops_rollout.reconcile.guards.surroundings import Surroundings
 from gitops_rollout.reconcile.objects.new_kinds import why_move_waits
 from gitops_rollout.reconcile.objects.opted_out import check_opt_out, check_tracking
 from gitops_rollout.reconcile.objects.routes_and_folders import find_dead_backend, find_route_conflict
 from gitops_rollout.reconcile.objects.stored_objects import read_written_services
 from gitops_rollout.reconcile.planning import add_observations, plan_new_workload
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
-from gitops_rollout.reconcile.rules.decide import decide
-from gitops_rollout.reconcile.rules.idle_routes import start_routes_idle
-from gitops_rollout.reconcile.rules.outage import Outage, Watch, watch
-from gitops_rollout.reconcile.rules.surroundings import Surroundings
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.stop_advice import warn_of_paused_syncs
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.gate import ATTACH, COMPLETE
-from gitops_rollout.rollout.state.inputs import Command, Desired, LiveWorkload, PlanInput, PublishedState
-from gitops_rollout.rollout.traffic.routing import changed_components
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.rendering.prune_protection import remove_prune_protection
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,23 +13,23 @@ from functools import partial
 from threading import Event, Thread
 from typing import Protocol
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
-from gitops_rollout.kinds.registry import KINDS, kind_named, known_kinds
-from gitops_rollout.pipeline.connections import open_failed_pods, open_watch
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.reasons import Reason
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.revision.history import REVISION_LABEL
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies.graphs import graphs_of
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.strategies.graphs import graphs_of
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.reasons import Reason
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.connections import open_failed_pods, open_watch
+from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
+from gitops_rollout.workloads.registry import KINDS, kind_named, known_kinds
+from gitops_rollout.workloads.revisions.history import REVISION_LABEL
 
 log = logging.getLogger("gitops_rollout")
 

@@ -19,31 +19,31 @@ from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING
 
-from gitops_rollout.analysis.deleted_pods import DeletedPods
+from gitops_rollout.api.errors import CloneDamaged, PushRejected, RolloutError
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import repository_id
 from gitops_rollout.api.settings.settings import NotifySettings, Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.private_folder import private_folder
-from gitops_rollout.cluster.status.live_status import LiveStatus
-from gitops_rollout.errors import CloneDamaged, PushRejected, RolloutError
-from gitops_rollout.net.tracing import span
-from gitops_rollout.pipeline.borrowed_cache import borrow_cache
-from gitops_rollout.pipeline.connections import cache_folder, pipeline_cache_folder
-from gitops_rollout.pipeline.outage_log import FILE_NAME, OUTPUT_ERRORS, OutageLog
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
-from gitops_rollout.probe.prober import Prober
+from gitops_rollout.checks.metrics.deleted_pods import DeletedPods
+from gitops_rollout.checks.probe.prober import Prober
+from gitops_rollout.infra.cache.private_folder import private_folder
+from gitops_rollout.infra.net.tracing import span
+from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
+from gitops_rollout.reconcile.report.pass_log import PassLoggers
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.workload_status import Tense
 from gitops_rollout.reconcile.urgent import withdraws_candidate
-from gitops_rollout.report.pass_log import PassLoggers
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.workload_status import Tense
 from gitops_rollout.service.cluster_watches import ClusterWatches
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.liveness import Liveness
 from gitops_rollout.service.metrics.parking import ParkingMonitor
 from gitops_rollout.service.metrics.store import MetricsStore
 from gitops_rollout.service.outages import OutageMonitor
+from gitops_rollout.service.pipeline.borrowed_cache import borrow_cache
+from gitops_rollout.service.pipeline.connections import cache_folder, pipeline_cache_folder
+from gitops_rollout.service.pipeline.outage_log import FILE_NAME, OUTPUT_ERRORS, OutageLog
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.service.sharding import RENEW_SECONDS, ReplicaMembership
 

@@ -16,13 +16,13 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from socket import socket, socketpair
 
+from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.cache.private_folder import private_folder
-from gitops_rollout.errors import BadSettings, RolloutError
-from gitops_rollout.net import tracing
-from gitops_rollout.pipeline.connections import cache_folder
+from gitops_rollout.infra.cache.private_folder import private_folder
+from gitops_rollout.infra.net import tracing
 from gitops_rollout.service.http.endpoints import Endpoints
 from gitops_rollout.service.jobs import ServiceJobs
+from gitops_rollout.service.pipeline.connections import cache_folder
 from gitops_rollout.service.scheduler import JobScheduler
 from gitops_rollout.service.settings_reload import ActiveSettings, SettingsFile
 from gitops_rollout.service.sharding import RENEW_SECONDS, ReplicaMembership

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.cluster.observe.read_log import ReadLog
-from gitops_rollout.cluster.status.live_status import LiveStatus
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import Row, build_row
 

@@ -21,8 +21,8 @@ from apscheduler.executors.pool import BasePoolExecutor
 from apscheduler.jobstores.base import JobLookupError
 from apscheduler.schedulers.background import BackgroundScheduler
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.errors import RolloutError
 from gitops_rollout.service.jobs import ServiceJobs, shard_key
 from gitops_rollout.service.sharding import RENEW_SECONDS
 from gitops_rollout.service.trigger import Trigger

@@ -8,8 +8,9 @@ Start with `SourceReader` in `reader`, which produces a `Source` (`parsed_source
 3. `duplicates`, `name_collisions` and `restriction_enforcement` check the documents together, the last
    against the pipeline's `restriction`.
 
-The other modules answer questions about a `Source`. `policy_requirements` and `lint` check a workload's
-merged policy, and `ineffective` finds what has no effect on any workload. `config_maps` and
+`passthrough` compares the objects that are no workloads, and `survey` reads a repository that no pipeline
+reads yet. The other modules answer questions about a `Source`. `policy_requirements` and `lint` check a
+workload's merged policy, and `ineffective` finds what has no effect on any workload. `config_maps` and
 `unversioned_config` look up the ConfigMaps that pods use. `counterparts` matches the workloads of two
 pipelines. `hydrator` finds the commit behind a rendered branch, and `change_search` the one that last changed
 a workload.

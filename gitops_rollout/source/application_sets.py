@@ -8,12 +8,12 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from pathlib import PurePosixPath
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.semantics.budget import Budget
 from gitops_rollout.api.settings.locations import same_repository
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.ports import Trees
-from gitops_rollout.semantics.budget import Budget
+from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.go_template import format_value, normalize_name, render_go_template
 
 _PLACEHOLDER = re.compile(r"\{\{([^{}]*)\}\}")

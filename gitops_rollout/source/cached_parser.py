@@ -11,12 +11,12 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 from zlib import crc32
 
+from gitops_rollout.api.documents.json_stream import load_json
+from gitops_rollout.api.documents.load import Document, Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.documents.json_stream import load_json
-from gitops_rollout.documents.load import Document, Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.ports import ReadsAhead, Trees
+from gitops_rollout.infra.cache.content_cache import Cache
+from gitops_rollout.infra.ports import ReadsAhead, Trees
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.file_discovery import SourceFile, is_json
 from gitops_rollout.source.flux_scalars import warn_of_unquoted

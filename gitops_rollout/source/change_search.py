@@ -12,15 +12,15 @@ from enum import Enum, auto
 from functools import cache, cached_property
 from typing import assert_never
 
+from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import BadSettings, RolloutError
-from gitops_rollout.kinds.own_counts import list_counts
-from gitops_rollout.ports import Repository
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.source.config_maps import bind_spec_pair, config_map_key
 from gitops_rollout.source.confined_process import OutOfTime, limit_total_time
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.own_counts import list_counts
 
 _MAX_COMMITS = 500
 _MAX_DOCUMENTS = 200_000

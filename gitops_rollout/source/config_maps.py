@@ -21,15 +21,15 @@ from gitops_rollout.api.config_maps import (
 )
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.spelling.choices import parse_flag
-from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.revision.config_maps import bind_config_maps
-from gitops_rollout.semantics.flux_variables import (
+from gitops_rollout.api.semantics.flux_variables import (
     list_open_variables,
 )
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.api.semantics.sops import is_encrypted
+from gitops_rollout.api.spelling.choices import parse_flag
+from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.workloads.changes.references import find_config_maps
+from gitops_rollout.workloads.revisions.config_maps import bind_config_maps
 
 
 def config_map_key(namespace: str, name: str) -> ObjectKey:

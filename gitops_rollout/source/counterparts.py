@@ -16,7 +16,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.registry import parse_workload_reference
+from gitops_rollout.workloads.registry import parse_workload_reference
 
 COUNTERPART_ANNOTATION = "gitops-rollout.io/counterpart"
 _EVERY_PIPELINE = ""

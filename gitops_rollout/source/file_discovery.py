@@ -16,11 +16,11 @@ Problem codes:
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.ports import SUBMODULE, Entry, Trees
+from gitops_rollout.infra.ports import SUBMODULE, Entry, Trees
 from gitops_rollout.source.lint.manifests.tool_files import check_tool_files
 from gitops_rollout.source.symlinks import REGULAR, SYMLINK, OutOfBounds, resolve_symlink
 

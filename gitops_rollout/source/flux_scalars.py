@@ -9,13 +9,13 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from gitops_rollout.api.documents.load import Limits, load, load_published
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.documents.scalars import FLUX_TEXT_WORDS
 from gitops_rollout.api.json_values import Json, mapping
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import Limits, load, load_published
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.scalars import FLUX_TEXT_WORDS
-from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.api.semantics.paths import Path, format_path, iter_scalars
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.source.items import ItemCategory, SourceItem
 
 type ReadPublished = Callable[[SourceItem], Iterable[Json]]

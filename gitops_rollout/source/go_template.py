@@ -7,9 +7,9 @@ from collections import ChainMap
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, at
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.semantics.budget import Budget
+from gitops_rollout.api.semantics.budget import Budget
 
 _WORD = re.compile(r'"(?:[^"\\]|\\.)*"|`[^`]*`|:=|[()|,=]|[^\s()|,=:]+|\S')
 

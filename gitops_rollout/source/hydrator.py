@@ -8,7 +8,7 @@ import re
 from collections.abc import Sequence
 
 from gitops_rollout.api.json_values import Json, mapping, text
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.parsed_source import DryCommit
 
 _NAME = "hydrator.metadata"

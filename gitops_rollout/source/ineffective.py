@@ -15,16 +15,16 @@ from gitops_rollout.api.policy.merge import PolicyDocument, PolicySelection, sel
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION, RevisionRollout
 from gitops_rollout.api.policy.probe_requests import find_references
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.paths import strip_indices
 from gitops_rollout.api.settings.lint import SETTING_INEFFECTIVE
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.registry import list_spec_schemas, workload_ref
-from gitops_rollout.kinds.validation.unused_relaxations import why_unused
-from gitops_rollout.semantics.paths import strip_indices
 from gitops_rollout.source.counterparts import COUNTERPART_ANNOTATION, NamedCounterparts
 from gitops_rollout.source.lint.fields import FIELD_INEFFECTIVE, PolicyUse, lint_fields
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.registry import list_spec_schemas, workload_ref
+from gitops_rollout.workloads.validation.unused_relaxations import why_unused
 
 POLICY_UNUSED = "POLICY_UNUSED"
 

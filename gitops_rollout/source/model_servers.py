@@ -15,8 +15,8 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.accelerators import count_accelerators, read_accelerators
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.workloads.accelerators import count_accelerators, read_accelerators
 
 _ENGINES = {
     "vLLM": (

@@ -16,10 +16,10 @@ from dataclasses import dataclass, replace
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.protocol import ParallelObjects
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import LoadContent
+from gitops_rollout.workloads.protocol import ParallelObjects
 
 _MAX_NAMES_SHOWN = 3
 

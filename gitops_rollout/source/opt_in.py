@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import lru_cache
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import classify_opted_in
 from gitops_rollout.source.duplicates import find_target, workload_key
 from gitops_rollout.source.items import ItemCategory, ParsedFile, SourceItem, decode_parsed_files
 from gitops_rollout.source.parsed_source import LoadContent, ObjectKey
+from gitops_rollout.workloads.protocol import Kind
 
 
 def object_key_of(key: WorkloadKey, kind: Kind) -> ObjectKey:

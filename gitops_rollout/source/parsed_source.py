@@ -12,6 +12,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
+from gitops_rollout.api.documents.load import Limits, iter_strings, load
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.calendar import Freeze
@@ -35,13 +36,7 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.documents.load import Limits, iter_strings, load
-from gitops_rollout.kinds.capabilities import check_capabilities
-from gitops_rollout.kinds.observation.pod_labels import Exposure, PodLabels, template_labels
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import drop_default_strategy, exposure_of
-from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.rollout.traffic.service_share import why_share_cannot_follow
+from gitops_rollout.planner.traffic.service_share import why_share_cannot_follow
 from gitops_rollout.source.broken.suspects import (
     ANY_KIND,
     NO_POLICY,
@@ -57,16 +52,21 @@ from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.lint.timeouts import warn_of_cut_streams
 from gitops_rollout.source.policy_requirements import unmet_policy_requirements
 from gitops_rollout.source.restriction import Restriction
-from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
-from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
-from gitops_rollout.traffic.gateway_api.render import render_reference_grants
-from gitops_rollout.traffic.kthena.objects import MODEL_SERVER, RouterObjects
-from gitops_rollout.traffic.kthena.resolve import shared_server_warnings
-from gitops_rollout.traffic.neighbours import Neighbours, PodOwners
-from gitops_rollout.traffic.pickers.template import COMPANION_KINDS
-from gitops_rollout.traffic.resolve import resolve_route
-from gitops_rollout.traffic.route_input import RouteInput, further_route_name, route_name
-from gitops_rollout.traffic.shared_backends import check_shared_backends
+from gitops_rollout.workloads.capabilities import check_capabilities
+from gitops_rollout.workloads.observation.pod_labels import Exposure, PodLabels, template_labels
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import drop_default_strategy, exposure_of
+from gitops_rollout.workloads.revisions.record import NO_INJECTION
+from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules
+from gitops_rollout.workloads.routes.gateway_api.render import render_reference_grants
+from gitops_rollout.workloads.routes.kthena.objects import MODEL_SERVER, RouterObjects
+from gitops_rollout.workloads.routes.kthena.resolve import shared_server_warnings
+from gitops_rollout.workloads.routes.neighbours import Neighbours, PodOwners
+from gitops_rollout.workloads.routes.pickers.template import COMPANION_KINDS
+from gitops_rollout.workloads.routes.resolve import resolve_route
+from gitops_rollout.workloads.routes.route_input import RouteInput, further_route_name, route_name
+from gitops_rollout.workloads.routes.shared_backends import check_shared_backends
 
 type LoadContent = Callable[[SourceItem], bytes]
 """Loads the content of a document."""

@@ -11,16 +11,14 @@ from dataclasses import dataclass, field, replace
 from functools import cache as memoize
 from functools import partial
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.accelerators import CLAIM_FIELDS, count_claimed_devices
-from gitops_rollout.kinds.registry import InstalledSchemas, kinds_of
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.cache.content_cache import Cache
+from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.broken.search import SuspectSearch
 from gitops_rollout.source.broken.suspects import assume_freezes
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader, ParsedBuild
@@ -64,6 +62,8 @@ from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 from gitops_rollout.source.retired_owners import warn_of_retired_owners
 from gitops_rollout.source.sync_overlays import has_only_releases
+from gitops_rollout.workloads.accelerators import CLAIM_FIELDS, count_claimed_devices
+from gitops_rollout.workloads.registry import InstalledSchemas, kinds_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,13 +12,13 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.sync_overlays import PATCH_FIELDS, title_of

@@ -6,7 +6,7 @@ repository.
 
 from collections.abc import Sequence
 
-from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.infra.ports import Entry, Trees
 
 SYMLINK = "120000"
 REGULAR = ("100644", "100755")

@@ -7,12 +7,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.semantics.budget import Budget
 from gitops_rollout.api.settings.locations import same_repository
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.ports import Entry, Trees
-from gitops_rollout.semantics.budget import Budget
+from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.application_sets import REMOTE_SCHEMES, NotGenerated, generate_applications
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.kustomize.roots import find_reachable

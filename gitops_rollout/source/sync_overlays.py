@@ -7,9 +7,9 @@ import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import iter_strings
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 
 REPLACES = "gitops-rollout.io/replaces"

@@ -7,9 +7,9 @@ from gitops_rollout.api.config_maps import GENERATOR_SUFFIX, ConfigMapStatus, So
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision.references import find_config_maps
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.changes.references import find_config_maps
 
 CONFIG_UNVERSIONED = "CONFIG_UNVERSIONED"
 

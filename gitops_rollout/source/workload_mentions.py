@@ -3,9 +3,9 @@
 import re
 from collections.abc import Iterator
 
-from gitops_rollout.kinds.registry import KINDS
-from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.symlinks import REGULAR
+from gitops_rollout.workloads.registry import KINDS
 
 _MANIFEST_LIKE_NAME = re.compile(r"\.(ya?ml|json|tpl)\b[^/]*$", re.IGNORECASE)
 """Also matches templates, such as `chat.yaml.j2`."""

@@ -8,14 +8,14 @@ import pytest
 
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.cli import fallback_cache
-from gitops_rollout.git.delegating import DelegatingRepository
-from gitops_rollout.pipeline.borrowed_cache import borrow_cache
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.infra.git.delegating import DelegatingRepository
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.reconciler import Reconciler
-from gitops_rollout.rollout.state.inputs import Command
 from gitops_rollout.service import urgent_passes
 from gitops_rollout.service.jobs import ServiceJobs
+from gitops_rollout.service.pipeline.borrowed_cache import borrow_cache
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from gitops_rollout.service.settings_reload import ActiveSettings
 from gitops_rollout.source.reader import SourceReader
 from tests.abort.forge_rollout import start_rollout

@@ -12,7 +12,7 @@ from gitops_rollout.cli import delivery
 from gitops_rollout.output.attempts import read_attempts
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.cluster.conftest import canary  # noqa: F401  # a fixture

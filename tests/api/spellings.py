@@ -1,6 +1,6 @@
 """Policies in unusual spellings, each with its normal form."""
 
-from gitops_rollout.documents.single_document import load_single
+from gitops_rollout.api.documents.single_document import load_single
 
 RESPELT_POLICIES = [
     ("soak: 2 hours, retireDelay: 0", "soak: 2h, retireDelay: 0s"),

@@ -3,13 +3,13 @@
 import promql_parser
 import pytest
 
-from gitops_rollout.analysis.prometheus_client import PrometheusClient
+from gitops_rollout.api.errors import BadSettings, NoAnswer
 from gitops_rollout.api.metrics.scoping import scope_query
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import MetricsSettings
 from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
-from gitops_rollout.errors import BadSettings, NoAnswer
-from tests.analysis.support.vllm_history import NOON
+from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
+from tests.checks.metrics.support.vllm_history import NOON
 
 EU = (("cluster", "eu"),)
 

@@ -5,16 +5,16 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
+from gitops_rollout.api.documents.single_document import load_single
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.checks import fill_placeholders
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.steps import Share, normalize_step_name
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.documents.single_document import load_single
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.forge.commands.syntax import parse_command
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.api.policy.crd_schemas import valid
 from tests.api.spellings import RESPELT_POLICIES, document
 

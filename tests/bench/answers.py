@@ -21,12 +21,12 @@ from itertools import chain
 from random import Random
 
 from gitops_rollout.api.policy.probe import Api, Probe
-from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.questions import QUESTIONS
-from gitops_rollout.probe.recording import Recorder, replay_stable
-from gitops_rollout.probe.replies import Ending, Pair, Reply, parse_reply
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.stable_answers import StableAnswers
+from gitops_rollout.checks.probe.judge import run_probe
+from gitops_rollout.checks.probe.questions import QUESTIONS
+from gitops_rollout.checks.probe.recording import Recorder, replay_stable
+from gitops_rollout.checks.probe.replies import Ending, Pair, Reply, parse_reply
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.stable_answers import StableAnswers
 
 _ANSWERS = ("Paris", "12", "Tokyo", "4", "cold", "24", "Rome", "7", "Shakespeare", "Berlin")
 _THOUGHT = "Okay, the user is asking a simple question. I should recall what I know and check it once more."

@@ -13,13 +13,13 @@ from statistics import median
 import yaml
 from pydantic import TypeAdapter
 
-from gitops_rollout.analysis.evaluate import evaluate_check
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks_schema import CheckEntry, check_from_model
-from gitops_rollout.ports import Series
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.metric_window import Soak
+from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.infra.ports import Series
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.metric_window import Soak
 
 SUBJECT = QuerySubject(
     "serving", "chat", "new", Engine.VLLM, stable=QuerySubject("serving", "chat", "old", Engine.VLLM)

@@ -10,10 +10,10 @@ from random import Random
 from statistics import median
 from typing import NamedTuple
 
-from gitops_rollout.analysis.evaluate import evaluate_check
-from gitops_rollout.ports import Series
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.metric_window import Soak
+from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.infra.ports import Series
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.metric_window import Soak
 from tests.bench.checks import SUBJECT, parse_check
 
 CHECK = parse_check("{preset: errors, max: 1%, lowTraffic: Pass}")

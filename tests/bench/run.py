@@ -17,8 +17,8 @@ import yaml
 
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests.bench.measuring import (
     Cost,
     lowest,
@@ -38,7 +38,7 @@ gc.set_threshold(20_000)  # as the command line does
 from dataclasses import replace
 from datetime import UTC, datetime
 from gitops_rollout.api.settings.schema import settings_from_urls
-from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.runner import open_pipeline
 
 source, output, cache = sys.argv[1:]
 settings = replace(settings_from_urls(source, output), cache=cache)

@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.planner.state.phase import RolloutPhase
 from tests.reconcile.support.single_replica import LOAD, RUNS, fault_of, list_tries, open_owner
 
 POLICY = {"strategy": "Recreate", "renames": None, "steps": ["100%"]}

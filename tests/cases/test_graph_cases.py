@@ -5,21 +5,21 @@ Test names start with the number of the case and of its item. A, B and C are suc
 
 import pytest
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Capacity
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.rollout.state.facts import Fact, FactType
-from tests.kinds.dynamograph.manifests import affected_components
-from tests.rollout.support import observed
-from tests.rollout.support.graphs import GraphStage, graph, policy, sizes
-from tests.rollout.support.memory_branch import Changes
-from tests.rollout.support.routed import ROUTE, step
-from tests.rollout.support.stage import FILE, HOME, accepted
-from tests.rollout.support.traffic_simulation import parse_yaml
+from gitops_rollout.planner.state.facts import Fact, FactType
+from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
+from tests.planner.support import observed
+from tests.planner.support.graphs import GraphStage, graph, policy, sizes
+from tests.planner.support.memory_branch import Changes
+from tests.planner.support.routed import ROUTE, step
+from tests.planner.support.stage import FILE, HOME, accepted
+from tests.planner.support.traffic_simulation import parse_yaml
+from tests.workloads.dynamograph.manifests import affected_components
 
 pytestmark = pytest.mark.slow
 

@@ -9,11 +9,11 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.rollout.state.facts import Fact, FactType
-from tests.rollout.support.graphs import graph, policy
-from tests.rollout.support.observed import NEW, OLD, ObservedStage, mid_rollout
-from tests.rollout.support.routed import ROUTE, step
-from tests.rollout.support.stage import HOME
+from gitops_rollout.planner.state.facts import Fact, FactType
+from tests.planner.support.graphs import graph, policy
+from tests.planner.support.observed import NEW, OLD, ObservedStage, mid_rollout
+from tests.planner.support.routed import ROUTE, step
+from tests.planner.support.stage import HOME
 from tests.shared import case
 
 pytestmark = pytest.mark.slow

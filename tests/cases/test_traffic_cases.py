@@ -1,6 +1,6 @@
 """Cases from the shared test data about partitions, weights and HTTPRoutes.
 
-Test names start with the number of the case and of its item. Cases about pools are in tests/traffic.
+Test names start with the number of the case and of its item. Cases about pools are in tests/workloads/routes.
 """
 
 from dataclasses import replace
@@ -8,18 +8,22 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.traffic.gateway_api.lint import lint_route
-from gitops_rollout.traffic.gateway_api.precedence import Request, backend_shares, route_request
-from gitops_rollout.traffic.gateway_api.render import render_pool, render_reference_grants, render_route
-from gitops_rollout.traffic.pools import build_pool
-from tests.kinds.modelserving.manifests import case_manifest, pod, serving
-from tests.rollout.support.routed import ALL_GATES, ROUTE, attached, mid_rollout
-from tests.rollout.support.routed import GATEWAY as TERMS
-from tests.rollout.support.stage import Stage, groups, steps
-from tests.traffic.route_specs import (
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
+from gitops_rollout.workloads.routes.gateway_api.lint import lint_route
+from gitops_rollout.workloads.routes.gateway_api.precedence import Request, backend_shares, route_request
+from gitops_rollout.workloads.routes.gateway_api.render import (
+    render_pool,
+    render_reference_grants,
+    render_route,
+)
+from gitops_rollout.workloads.routes.pools import build_pool
+from tests.planner.support.routed import ALL_GATES, ROUTE, attached, mid_rollout
+from tests.planner.support.routed import GATEWAY as TERMS
+from tests.planner.support.stage import Stage, groups, steps
+from tests.workloads.modelserving.manifests import case_manifest, pod, serving
+from tests.workloads.routes.route_specs import (
     EDGE,
     GATEWAY,
     KEY,
@@ -30,7 +34,7 @@ from tests.traffic.route_specs import (
     resolve_spec,
     resolved_gateway,
 )
-from tests.traffic.route_strategies import CANDIDATE, STABLE, traffic_split
+from tests.workloads.routes.route_strategies import CANDIDATE, STABLE, traffic_split
 
 ISTIO = f"gateway: {{{EDGE}, implementation: istio}}"
 POOLS = "inference.networking.k8s.io"

@@ -1,6 +1,6 @@
 """`~` stands for the home folder in every local path of the settings and of the options."""
 
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.cli.shell import run
 
 

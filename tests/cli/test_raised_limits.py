@@ -2,8 +2,8 @@
 
 import pytest
 
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.single_document import load_single_or_none
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.reconcile.support.specs import serving

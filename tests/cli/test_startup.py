@@ -12,13 +12,21 @@ import grimp
 import pytest
 
 from gitops_rollout.cli.app import COMMANDS, CommandEntry
-from gitops_rollout.git.local_trees import DiskTree
-from gitops_rollout.ports import Entry
+from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.infra.ports import Entry
 from tests.cli.shell import run
 from tests.reconcile.support.specs import serving
 
 COMMAND_MODULES = {f"gitops_rollout.cli.commands.{entry.import_path.partition(':')[0]}" for entry in COMMANDS}
-HEAVY = {"apscheduler", "git", "gitops_rollout.simulate", "jsonpatch", "pydantic", "rich.table", "yaml"}
+HEAVY = {
+    "apscheduler",
+    "git",
+    "gitops_rollout.preview.simulate",
+    "jsonpatch",
+    "pydantic",
+    "rich.table",
+    "yaml",
+}
 
 
 def imported_modules(*arguments: object) -> set[str]:
@@ -59,8 +67,8 @@ def test_validate_does_not_import_the_reconciler(tmp_path: Path) -> None:
     modules = imported_modules("validate", tmp_path / "chat.yaml")
     planning = {
         "gitops_rollout.reconcile.reconciler",
-        "gitops_rollout.report.pass_report",
-        "gitops_rollout.pipeline.runner",
+        "gitops_rollout.reconcile.report.pass_report",
+        "gitops_rollout.service.pipeline.runner",
     }
     assert "gitops_rollout.cli.commands.diff_and_validate" in modules
     assert modules & (HEAVY - {"pydantic", "yaml"} | planning | {"rich.progress"}) == set()

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout import __version__
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 from tests.cli.shell import BIN, Team, run, start_process
 from tests.reconcile.support.specs import serving
 

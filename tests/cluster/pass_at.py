@@ -8,7 +8,7 @@ import sys
 from datetime import datetime
 
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.runner import open_pipeline
 
 if __name__ == "__main__":
     settings_json, now = sys.argv[1:]

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.cluster.client.reader import KubernetesDryRun
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.installation import OURS
 from tests.project.checkout import ROOT

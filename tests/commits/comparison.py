@@ -11,10 +11,10 @@ from datetime import UTC, datetime, timedelta
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.pipeline.settings_file import load_settings
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.commits.application import Commit, Decision

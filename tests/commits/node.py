@@ -12,9 +12,9 @@ from datetime import UTC, datetime, timedelta
 from ipaddress import IPv4Network
 from unittest.mock import patch
 
-from gitops_rollout.probe import client
-from gitops_rollout.probe.replies import Ending, Reply
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.checks.probe import client
+from gitops_rollout.checks.probe.replies import Ending, Reply
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from tests.servers.api_server import wait_until
 from tests.servers.engine import Engine, serve_engine
 from tests.servers.sync_tools.objects import Objects, reference

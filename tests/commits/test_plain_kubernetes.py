@@ -8,8 +8,8 @@ from tests.commits.application import Application, Commit, Decision, draw_commit
 from tests.commits.comparison import Comparison
 from tests.commits.node import CONTROLLERS
 from tests.drawn import LONG, SEED
-from tests.onboarding.user import User
 from tests.servers.api_server import serve
+from tests.setup.user import User
 
 pytestmark = [pytest.mark.slow, pytest.mark.real]
 PLAIN = Application()

@@ -5,11 +5,11 @@ import shutil
 
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.settings.settings import ConfigMapMode
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from tests.kinds.modelserving.manifests import BY_ROLE, pod, role, serving
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.reconcile.support.world import World
+from tests.workloads.modelserving.manifests import BY_ROLE, pod, role, serving
 
 HOME = "rollouts/serving/chat"
 PLAIN = "rollouts/serving/_others/configmap-engine.yaml"

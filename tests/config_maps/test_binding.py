@@ -12,15 +12,15 @@ from gitops_rollout.api.config_maps import (
     build_version,
     read_content,
 )
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.revision.references import rename_config_maps
-from gitops_rollout.revision.config_maps import bind_config_maps
-from gitops_rollout.revision.record import build_copy, read_copy
-from tests.kinds.dynamograph.manifests import IMAGE, alpha_graph, component, frontend, graph, service
-from tests.kinds.modelserving.manifests import KIND, pod, role, serving
+from gitops_rollout.workloads.changes.references import rename_config_maps
+from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
+from gitops_rollout.workloads.revisions.config_maps import bind_config_maps
+from gitops_rollout.workloads.revisions.record import build_copy, read_copy
+from tests.workloads.dynamograph.manifests import IMAGE, alpha_graph, component, frontend, graph, service
+from tests.workloads.modelserving.manifests import KIND, pod, role, serving
 
 ENGINE = {"name": "engine"}
 ENV = [{"name": "MODE", "valueFrom": {"configMapKeyRef": {**ENGINE, "key": "a"}}}]

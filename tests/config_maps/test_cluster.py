@@ -4,19 +4,19 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Dynamo
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.revision.references import find_config_maps
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.workloads.changes.references import find_config_maps
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import failed_checks
 from tests.config_maps.support import config_map, reading
-from tests.kinds.modelserving.manifests import role, serving
 from tests.reconcile.support.specs import policy
 from tests.reconcile.support.world import codes
 from tests.servers.crds import DYNAMO, graph_crd_with_partitions, install_crds
 from tests.servers.dynamo import DynamoPlayer
 from tests.servers.gateways import CONTROLLER, GatewayPlayer, create_gateway
 from tests.servers.kthena import MERGE
+from tests.workloads.modelserving.manifests import role, serving
 
 IN_PLACE = """\
 apiVersion: gitops-rollout.io/v1alpha1

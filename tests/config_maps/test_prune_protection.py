@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION, is_protected
+from gitops_rollout.workloads.rendering.prune_protection import PRUNE_PROTECTION, is_protected
 from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.cli.support.config_maps import CHAT, engine, reader

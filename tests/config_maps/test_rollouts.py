@@ -5,19 +5,19 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo
 from tests.config_maps.support import HOME, chat, config_map, reading, rollback
-from tests.kinds.dynamograph.manifests import alpha_graph, component, frontend, graph, service
-from tests.kinds.modelserving.manifests import role, serving
 from tests.reconcile.support.specs import policy
 from tests.reconcile.support.world import codes
+from tests.workloads.dynamograph.manifests import alpha_graph, component, frontend, graph, service
+from tests.workloads.modelserving.manifests import role, serving
 
 pytestmark = pytest.mark.slow
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from gitops_rollout.documents.emit import emit
+from gitops_rollout.api.documents.emit import emit
 from tests.config_maps.support import chat, config_map, reading, rollback
-from tests.kinds.modelserving.manifests import role, serving
+from tests.workloads.modelserving.manifests import role, serving
 
 pytestmark = pytest.mark.slow
 

@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.settings.settings import PassthroughMode
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.config_maps.support import PLAIN, chat, config_map, rollback
 from tests.reconcile.support.world import codes
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.config_maps.support import OPT_OUT, chat, config_map, rollback
 from tests.reconcile.support.world import codes
 

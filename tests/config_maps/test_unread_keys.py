@@ -2,13 +2,13 @@
 
 import pytest
 
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.revision.references import find_readable_keys
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.workloads.changes.references import find_readable_keys
 from tests import gitrepo
 from tests.config_maps.support import PLAIN, config_map
-from tests.kinds.modelserving.manifests import pod, role, serving
 from tests.reconcile.support.world import codes
+from tests.workloads.modelserving.manifests import pod, role, serving
 
 pytestmark = pytest.mark.slow
 

@@ -7,15 +7,15 @@ from collections.abc import Callable, Mapping
 
 import yaml
 
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.reconcile.support import services
 from tests.reconcile.support.scenarios import STEPS
 from tests.reconcile.support.specs import config, policy, routed, serving
 from tests.reconcile.support.world import World
-from tests.revision.support.graphs import chat_graph
-from tests.revision.support.histories import legacy_revision, legacy_role
+from tests.workloads.revisions.support.graphs import chat_graph
+from tests.workloads.revisions.support.histories import legacy_revision, legacy_role
 
 ROUTE = """\
 apiVersion: gateway.networking.k8s.io/v1

@@ -6,8 +6,8 @@ from typing import Literal, get_args, get_origin, get_type_hints
 
 from gitops_rollout.api import json_values
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.rollout.state.approvals import Approval
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state.approvals import Approval
+from gitops_rollout.planner.state.model import State
 
 
 def list_keys():

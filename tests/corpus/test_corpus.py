@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 from tests import gitrepo
 from tests.corpus.bundles import SIDES, corpus, pack, unpack
 from tests.corpus.scenarios import SCENARIOS

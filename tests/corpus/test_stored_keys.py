@@ -4,7 +4,7 @@ from hashlib import sha256
 
 import pytest
 
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 from tests.corpus.bundles import FOLDER
 from tests.corpus.stored_keys import list_keys
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from gitops_rollout.onboarding.deploy.remote_access import build_frontend_rights
+from gitops_rollout.setup.deploy.remote_access import build_frontend_rights
 from tests.cluster.support.installation import OURS, install, install_service, service_account_token
 from tests.e2e import monitoring
 from tests.e2e.cluster import HTTP_ROUTES, NAMESPACE, PODS, control_plane, list_objects

@@ -7,10 +7,10 @@ import pytest
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
-from gitops_rollout.cli.doctor import forge_checks
-from gitops_rollout.cli.doctor.pipeline_checks import rehearse_gate, run_doctor_checks
+from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.setup.doctor import forge_checks
+from gitops_rollout.setup.doctor.pipeline_checks import rehearse_gate, run_doctor_checks
 from tests import gitrepo
 from tests.forge.support import push_rules
 from tests.forge.support.fakes.http_server import ApiResponse

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.cli.shell import run
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World

@@ -4,8 +4,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
 from gitops_rollout.service.metrics.store import MetricsStore
+from gitops_rollout.setup.doctor.pipeline_checks import run_doctor_checks
 from tests.forge.support.fake_testbeds import BOT
 from tests.forge.support.team import create_team
 from tests.reconcile.support.world import codes

@@ -13,26 +13,27 @@ from typing import Any
 from requests.structures import CaseInsensitiveDict
 from starlette.requests import Request
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
 from gitops_rollout.api.router.policy_schema import parse_router_policy
 from gitops_rollout.api.router.status import RouterStatus
+from gitops_rollout.api.semantics.budget import TooLarge
+from gitops_rollout.api.semantics.flux_variables import Variables
+from gitops_rollout.api.semantics.quantity import quantity_to_decimal, quantity_to_nano
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers import gitea, github, gitlab
 from gitops_rollout.forge.providers.api_client import ForgeApi
 from gitops_rollout.forge.providers.gitea import Gitea
 from gitops_rollout.forge.providers.github import GitHub
 from gitops_rollout.forge.providers.gitlab import GitLab
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import kind_of, known_kinds
-from gitops_rollout.net.http import HttpResponse
-from gitops_rollout.ports import Forge
-from gitops_rollout.rollout.state.rollout_file import (
+from gitops_rollout.infra.net.http import HttpResponse
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.planner.state.rollout_file import (
     NAME,
     BadRolloutFile,
     highest_seq,
@@ -41,14 +42,13 @@ from gitops_rollout.rollout.state.rollout_file import (
 )
 from gitops_rollout.router.reference.policy import RoutingPolicy
 from gitops_rollout.router.reference.registration import read_registration
-from gitops_rollout.semantics.budget import TooLarge
-from gitops_rollout.semantics.flux_variables import Variables
-from gitops_rollout.semantics.quantity import quantity_to_decimal, quantity_to_nano
 from gitops_rollout.service.http.webhooks import Webhooks
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.go_template import render_go_template
 from gitops_rollout.source.items import ItemCategory
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import kind_of, known_kinds
 from tests.fuzz.seeds import seeds
 from tests.project.checkout import ROOT
 

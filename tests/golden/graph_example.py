@@ -6,9 +6,9 @@ from pathlib import Path
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
 from tests.golden.worked_example import read_document
+from tests.planner.support.graphs import ALL_GATES
 from tests.project.checkout import ROOT
 from tests.reconcile.support.world import World
-from tests.rollout.support.graphs import ALL_GATES
 
 FOLDER = "rollouts/serving/assist"
 ROUTE = f"{FOLDER}/traffic/httproute.yaml"

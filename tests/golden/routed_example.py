@@ -7,8 +7,8 @@ from pathlib import Path
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from tests.golden.worked_example import FOLDER, IMAGES, OBJECT, read_document
+from tests.planner.support.routed import ALL_GATES
 from tests.reconcile.support.world import World
-from tests.rollout.support.routed import ALL_GATES
 
 ROUTE = f"{FOLDER}/traffic/httproute.yaml"
 TEAM_ROUTE = "rollouts/serving/_others/httproute.gateway.networking.k8s.io-chat.yaml"

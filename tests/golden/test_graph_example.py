@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.golden.graph_example import (
     FOLDER,

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.gates.branches import GateOwner, read_open_gates
-from gitops_rollout.gates.text.pull_request_body import render_pull_request
+from gitops_rollout.output.gates.branches import GateOwner, read_open_gates
+from gitops_rollout.output.gates.text.pull_request_body import render_pull_request
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from tests.golden.conftest import Golden
 from tests.project.checkout import ROOT

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.golden.routed_example import (
     ROLLOUT_GATES,
     ROUTE,

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.golden.worked_example import OBJECT, Row, commit_revision, output_tree, read_row, start_example
 from tests.reconcile.support.world import World, codes

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.documents.load import Limits, load
 from tests import gitrepo
 from tests.prepared import committed_once
 from tests.reconcile.support.world import World

@@ -7,8 +7,8 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import KthenaPlayers

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.report.workload_view import view_of
+from gitops_rollout.reconcile.report.workload_view import view_of
 from tests.journeys.cases import Case, policy_yaml
 from tests.journeys.journey import NEW, OLD, Journey
 

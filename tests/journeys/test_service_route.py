@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from tests.journeys import journey
 from tests.journeys.cases import Case, policy_yaml
 from tests.journeys.checks import check_journey

@@ -16,10 +16,10 @@ from types import SimpleNamespace
 import requests
 
 from gitops_rollout.cluster.sync_tools.owners import deny_window
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.pipeline.settings_file import load_settings
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
 from tests.cli.shell import start_process
 from tests.cluster.support.stage import KthenaPlayers
 from tests.forge.support.testbed import MEL, eventually

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.revision.history import REVISION_LABEL, ROLE_LABEL
+from gitops_rollout.workloads.revisions.history import REVISION_LABEL, ROLE_LABEL
 from tests.manual.clusters import define_monitoring, get, own_cluster
 from tests.manual.guide import follows
 from tests.project.checkout import ROOT

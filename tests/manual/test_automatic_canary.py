@@ -3,14 +3,14 @@
 import pytest
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.journeys.cases import Case
 from tests.journeys.exporter import Exporter
 from tests.journeys.journey import OLD, Journey, version
 from tests.manual.guide import follows
-from tests.onboarding.journey import without_policy
 from tests.servers import prometheus
 from tests.servers.engine import Engines
+from tests.setup.journey import without_policy
 
 
 @pytest.mark.slow

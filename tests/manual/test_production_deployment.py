@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gitops_rollout.pipeline.settings_file import load_settings
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.commits.application import Application
 from tests.commits.node import CONTROLLERS
 from tests.manual.deployment_team import Team

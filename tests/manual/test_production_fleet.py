@@ -24,14 +24,14 @@ from tests.commits.node import CONTROLLERS, FAILED, Node
 from tests.manual.guide import follows
 from tests.manual.pod import running_service_pods
 from tests.manual.production import NAMESPACE, Production, open_production
-from tests.onboarding.charts import app_of_apps
-from tests.onboarding.manifests import deployment, service
 from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.servers.api_server import TOKEN, serve, wait_until
 from tests.servers.sync_tools import argocd, flux, real_controllers, repeating, run_sync_tool
 from tests.servers.sync_tools.objects import Objects, reference, with_metadata
 from tests.service.in_process import serve_post_handler
+from tests.setup.charts import app_of_apps
+from tests.setup.manifests import deployment, service
 
 pytestmark = [pytest.mark.real, pytest.mark.slow, pytest.mark.timeout(3000)]
 NAMES = ("staging", "prod")

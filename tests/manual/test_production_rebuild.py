@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.commits.node import CONTROLLERS
 from tests.forge.support.testbed import MEL
 from tests.manual import chart_team

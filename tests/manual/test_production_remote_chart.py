@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.commits.node import CONTROLLERS
 from tests.manual.chart_team import argocd_application, deploy_with_flux, flux_release, serve_chart
 from tests.manual.deployment_team import Team

@@ -12,7 +12,7 @@ from tests.manual.clusters import connect
 from tests.manual.guide import follows
 from tests.manual.rollout_pages import approve, block, published
 from tests.servers.kthena import KthenaPlayer
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 
 @follows("operate/upgrade-a-controller.md")

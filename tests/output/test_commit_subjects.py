@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.output.reverts import restore_older_folders
 from tests.reconcile.support.specs import policy, serving

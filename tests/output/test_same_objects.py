@@ -10,8 +10,8 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gitops_rollout.kinds.revision.references import find_references
 from gitops_rollout.output.render.kustomization import render_kustomization
+from gitops_rollout.workloads.changes.references import find_references
 from tests.drawn import drawn
 from tests.programs import program
 from tests.reconcile.support.world import World, codes

@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.parsing import read_policy
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.revision.describe import list_images
+from gitops_rollout.workloads.registry import kind_named
+from gitops_rollout.workloads.revisions.describe import list_images
 from tests.programs import program
 from tests.project.checkout import ROOT, build_kustomization, checkout_files, path_id, read_yaml_documents
 from tests.shared import shared

@@ -13,14 +13,14 @@ import jsonschema
 import pytest
 import yaml
 
-from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.traffic.gateway_api.lint import lint_route
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.workloads.routes.gateway_api.lint import lint_route
 from tests import gitrepo
 from tests.golden.routed_example import ROLLOUT_GATES, commit_revision, merge_steps, start_example
 from tests.project.checkout import ROOT, build_kustomization, read_yaml_documents
 from tests.reconcile.support.world import World
 from tests.shared import shared
-from tests.traffic.gateway_api.objects import CHECKS, CRDS
+from tests.workloads.routes.gateway_api.objects import CHECKS, CRDS
 
 pytestmark = pytest.mark.slow
 

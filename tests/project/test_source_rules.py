@@ -11,9 +11,9 @@ from tests.project.checkout import ROOT, checkout_files, path_id
 MACHINE_PATH = re.compile(r"(?<![\w.$}])/wor[k]/")
 # Only these packages may ask a kind which strategy it follows.
 STRATEGY_PACKAGES = (
-    "gitops_rollout/kinds/",
-    "gitops_rollout/rollout/strategies/",
-    "gitops_rollout/simulate/",
+    "gitops_rollout/workloads/",
+    "gitops_rollout/planner/strategies/",
+    "gitops_rollout/preview/simulate/",
 )
 MAX_POSITIONAL_ARGUMENTS = 12
 
@@ -91,9 +91,9 @@ def imports_a_test_module(source):
 @pytest.mark.parametrize(
     "source",
     [
-        "import tests.git.test_clone",
-        "from tests.git.test_clone import helper",
-        "from tests.git import (\n    test_clone as clones,\n)",
+        "import tests.infra.git.test_clone",
+        "from tests.infra.git.test_clone import helper",
+        "from tests.infra.git import (\n    test_clone as clones,\n)",
         "def test_late():\n    from .test_clone import helper",
     ],
 )

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.settings.settings import ConfigMapMode
-from gitops_rollout.errors import Refused
-from gitops_rollout.history.events import read_events
-from gitops_rollout.history.output_history import fetch_output_history
-from gitops_rollout.report.workload_view import view_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.workload_view import view_of
+from gitops_rollout.service.history.events import read_events
+from gitops_rollout.service.history.output_history import fetch_output_history
 from gitops_rollout.source import change_search
 from gitops_rollout.source.reader import SourceReader
 from tests import gitrepo

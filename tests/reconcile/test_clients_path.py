@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import deployment, dump, list_pods
 from tests.reconcile.support.services import rollout, service

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World, image, key
 

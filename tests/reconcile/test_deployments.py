@@ -8,9 +8,9 @@ import yaml
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.onboarding.export import plan_export
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.reconciler import Reconciler
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.setup.export import plan_export
 from tests import gitrepo
 from tests.reconcile.support.deployments import RunningOutput, deployment, dump
 from tests.reconcile.support.services import model_serving, rollout, service

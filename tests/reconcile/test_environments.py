@@ -4,10 +4,10 @@ from datetime import datetime
 
 import pytest
 
-from gitops_rollout.errors import RemoteUnavailable
+from gitops_rollout.api.errors import RemoteUnavailable
+from gitops_rollout.planner.state.model import Accepted, Identity, Since, State
 from gitops_rollout.reconcile.environments import EarlierEnvironments, Environment
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from tests.reconcile.support.world import NOON, key
 
 COMMIT = "c" * 40
@@ -46,5 +46,7 @@ def test_a_workload_waits_until_the_earlier_environment_is_stable_at_its_commit(
             raise RemoteUnavailable("it is down")
         return Environment(Report(name, commit, None, workloads), contains)
 
-    reasons = str(EarlierEnvironments(["staging"], read_environment).find_hold(key(), COMMIT, NOON) or "")
+    reasons = str(
+        EarlierEnvironments(["staging"], read_environment).find_hold(key(), COMMIT, NOON, None) or ""
+    )
     assert (reasons == waits) if not waits else reasons.startswith(waits)

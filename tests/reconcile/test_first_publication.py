@@ -2,9 +2,9 @@
 
 import pytest
 
-from gitops_rollout.errors import Refused
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.api.errors import Refused
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.programs import program
 from tests.reconcile.support.fleet import PAIR, Fleet, with_args
 from tests.reconcile.support.specs import config, policy, serving

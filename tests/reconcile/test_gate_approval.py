@@ -2,9 +2,9 @@
 
 import pytest
 
-from gitops_rollout.errors import PushRejected, Refused
+from gitops_rollout.api.errors import PushRejected, Refused
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_gate
-from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from tests import gitrepo
 from tests.reconcile.support.moments import Moments
 from tests.reconcile.support.scenarios import two_changes

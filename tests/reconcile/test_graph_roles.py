@@ -5,14 +5,14 @@ import re
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.run import run_simulation
-from gitops_rollout.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.run import run_simulation
+from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.config_maps.support import ConfigWorld, config_map, reading
-from tests.kinds.dynamograph.role_manifests import IMAGE, NAMED, alpha, beta, by_role, lpx, shared
-from tests.kinds.modelserving.manifests import pod
-from tests.simulate.support.graph_runs import CLUSTER, WHOLE
+from tests.preview.simulate.support.graph_runs import CLUSTER, WHOLE
+from tests.workloads.dynamograph.role_manifests import IMAGE, NAMED, alpha, beta, by_role, lpx, shared
+from tests.workloads.modelserving.manifests import pod
 
 pytestmark = pytest.mark.slow
 

@@ -7,17 +7,17 @@ import pytest
 
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.run import prepare_simulation
+from gitops_rollout.preview.simulate.source import AFTER
+from gitops_rollout.preview.simulate.world import NOON
 from gitops_rollout.reconcile.concurrency import _queue_hold
 from gitops_rollout.reconcile.environments import EarlierEnvironments
-from gitops_rollout.report.json_output import _gate_json
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense, status_of
-from gitops_rollout.simulate.faults import Faults
-from gitops_rollout.simulate.run import prepare_simulation
-from gitops_rollout.simulate.source import AFTER
-from gitops_rollout.simulate.world import NOON
-from tests.simulate.support.runs import SCENARIOS
+from gitops_rollout.reconcile.report.json_output import _gate_json
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense, status_of
+from tests.preview.simulate.support.runs import SCENARIOS
 
 KEY = SCENARIOS["plain"].key
 CAUSES = {

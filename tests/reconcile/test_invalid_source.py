@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
+from gitops_rollout.api.errors import BadSettings, Refused
 from gitops_rollout.api.settings.settings import SourceSettings
-from gitops_rollout.errors import BadSettings, Refused
 from tests import gitrepo
 from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import config, policy, serving

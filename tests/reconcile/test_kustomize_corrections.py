@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import codes

@@ -5,8 +5,8 @@ from copy import deepcopy
 import pytest
 import yaml
 
-from gitops_rollout.report.room_wait import find_room_wait
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.room_wait import find_room_wait
 from tests.reconcile.support.cached_passes import chat_of, converge, copy_of, poll
 from tests.reconcile.support.deployments import deployment, dump, list_pods
 from tests.reconcile.support.observed import ObservedWorld

@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.onboarding.export import plan_export
 from gitops_rollout.reconcile.reconciler import Reconciler
+from gitops_rollout.setup.export import plan_export
 from tests import gitrepo
 from tests.reconcile.support.applied_output import AppliedOutput
 from tests.reconcile.support.services import (

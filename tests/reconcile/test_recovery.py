@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.documents.emit import emit
 from gitops_rollout.reconcile.reconciler import Reconciler
 from tests import gitrepo
+from tests.planner.support.router_only import NEW, OLD, graph
 from tests.reconcile.support.applied_output import AppliedOutput
 from tests.reconcile.support.world import NOON, codes
-from tests.rollout.support.router_only import NEW, OLD, graph
 from tests.upgrade.recordings import RecordedStage, create_stage, published_specs, read_snapshots, restore
 
 pytestmark = pytest.mark.slow

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.rendering.prune_protection import is_protected, with_annotations
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.service.cluster_watches import ClusterWatch
+from gitops_rollout.workloads.rendering.prune_protection import is_protected, with_annotations
 from tests.reconcile.support.deployments import RunningOutput, deployment, dump
 from tests.reconcile.support.services import rollout
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.programs import program
 from tests.reconcile.support.fleet import PAIR, PATCH, REGIONS, Fleet, two_roles, with_args

@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.reconcile.support import services

@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 
 from gitops_rollout.api.json_values import mapping
 from tests.drawn import drawn
-from tests.kinds.modelserving.strategies import servings
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 from tests.respell import respelled
 from tests.source.source_repo import policy
+from tests.workloads.modelserving.strategies import servings
 
 pytestmark = pytest.mark.slow
 

@@ -5,10 +5,10 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout import route_sync
-from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner import route_sync
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.reconcile.support.routes import merge_steps, open_step
 from tests.reconcile.support.specs import routed, serving
 from tests.reconcile.support.world import codes, partition

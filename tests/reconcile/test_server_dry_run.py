@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import unwrapped

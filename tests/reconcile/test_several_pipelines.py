@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from gitops_rollout.errors import Refused
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.api.errors import Refused
+from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.programs import program
 from tests.reconcile.support.fleet import CHAIN, PAIR, PATCH, POLICIES, REGIONS, Fleet, two_roles, with_args

@@ -5,16 +5,16 @@ from threading import Event
 
 import pytest
 
-from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.checks.probe.form_comparison import FormComparer
+from gitops_rollout.checks.probe.prober import Prober
 from gitops_rollout.output.attempts import follow_attempt
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.probe.form_comparison import FormComparer
-from gitops_rollout.probe.prober import Prober
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.workloads.registry import kind_named
 from tests import gitrepo
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner

@@ -6,16 +6,16 @@ import pytest
 
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.forge.results.wording import describe_obstacle
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.onboarding.export import _describe_unfinished, plan_export
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.phases.output_branch.orphans import has_no_replicas
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
+from gitops_rollout.planner.phases.output_branch.orphans import has_no_replicas
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import Accepted, Identity, Since, State
+from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
+from gitops_rollout.setup.export import _describe_unfinished, plan_export
+from gitops_rollout.workloads.registry import kind_named
 from tests import gitrepo
 from tests.reconcile.support.specs import serving
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 pytestmark = pytest.mark.slow
 

@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from gitops_rollout.errors import Refused
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.report.command_result import command_result
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.api.errors import Refused
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.reconcile.report.command_result import command_result
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo
 from tests.reconcile.support.fleet import PAIR, REGIONS, Fleet, with_args
 from tests.reconcile.support.specs import config, serving

@@ -6,38 +6,48 @@ from collections.abc import Iterable
 from pathlib import Path, PurePosixPath
 
 EVERYTHING = "tests"
-_PLANNER = ("simulate", "abort", "journeys", "commits", "cases", "golden", "upgrade", "corpus", "stories")
+_PLANNER = (
+    "preview/simulate",
+    "abort",
+    "journeys",
+    "commits",
+    "cases",
+    "golden",
+    "upgrade",
+    "corpus",
+    "stories",
+)
 # `tests/` mirrors the package. These folders test a package too.
 _OTHER_FOLDERS = {
     "__init__": ("cli", "project"),
     "__main__": ("cli",),
-    "analysis": ("journeys",),
     "api": ("cases", "corpus", "upgrade", "project"),
-    "cache": ("reconcile",),
-    "cli": ("manual", "abort", "stories"),
-    "cluster": ("journeys", "abort", "takeover"),
-    "diff": ("cli",),
-    "documents": ("source", "cases"),
-    "errors": ("reconcile", "cli"),
+    "api/documents": ("source",),
+    "api/errors": ("reconcile", "cli"),
+    "api/semantics": ("workloads",),
+    "checks/metrics": ("journeys",),
+    "checks/probe": ("commits",),
+    "cli": ("manual", "abort", "stories", "setup"),
+    "cluster": ("journeys", "abort", "takeover", "reconcile/cluster_status"),
     "forge": ("abort",),
-    "gates": ("forge", "golden", "upgrade", "stories"),
-    "history": ("cli",),
-    "kinds": ("rollout", "simulate", "config_maps", "commits", "cases", "golden", "upgrade"),
-    "onboarding": ("takeover", "manual", "cli"),
+    "infra/cache": ("reconcile",),
+    "infra/ports": ("reconcile",),
     "output": ("reconcile", "golden", "upgrade", "corpus"),
-    "passthrough": ("reconcile", "takeover", "commits"),
-    "pipeline": ("reconcile", "service", "abort", "stories"),
-    "ports": ("reconcile",),
-    "probe": ("commits",),
+    "output/gates": ("forge", "stories"),
+    "planner": (*_PLANNER, "reconcile", "config_maps"),
+    "preview/diff": ("cli",),
     "reconcile": (*_PLANNER, "config_maps", "takeover"),
-    "report": ("cli", "service", "stories"),
-    "revision": ("rollout", "config_maps", "upgrade", "corpus"),
-    "rollout": (*_PLANNER, "reconcile", "config_maps"),
-    "semantics": ("kinds", "revision"),
+    "reconcile/report": ("cli", "service"),
     "service": ("abort",),
+    "service/history": ("cli",),
+    "service/pipeline": ("reconcile", "stories"),
+    "setup": ("takeover", "manual", "cli"),
     "source": ("config_maps", "takeover"),
-    "timeline": ("simulate",),
-    "traffic": ("rollout", "simulate", "journeys", "commits", "golden"),
+    "source/passthrough": ("reconcile", "commits"),
+    "source/survey": ("setup", "cli"),
+    "workloads": ("planner", "preview/simulate", "config_maps", "commits", "cases", "golden", "upgrade"),
+    "workloads/revisions": ("corpus",),
+    "workloads/routes": ("journeys",),
 }
 _DOCUMENTATION = ("manual", "cli/documentation", "project")
 _AFFECTS_EVERYTHING = ("pyproject.toml", ".ci/constraints.txt", "tests/conftest.py")
@@ -66,8 +76,9 @@ def _find_tests_of(root: Path, path: PurePosixPath) -> list[str]:
     if str(path) in _AFFECTS_EVERYTHING:
         return [EVERYTHING]
     if path.parts[0] == "gitops_rollout":
-        package = path.parts[1].removesuffix(".py")
-        return [f"tests/{folder}" for folder in (package, *_OTHER_FOLDERS.get(package, ()))]
+        package, part = ("/".join(path.with_suffix("").parts[1:end]) for end in (2, 3))
+        others = (*_OTHER_FOLDERS.get(package, ()), *_OTHER_FOLDERS.get(part, ()))
+        return [f"tests/{folder}" for folder in (package, *others)]
     if path.parts[0] != "tests":
         return [f"tests/{folder}" for folder in _DOCUMENTATION]
     if path.name == "conftest.py":

@@ -30,8 +30,8 @@ def test_every_folder_of_long_tests_belongs_to_a_package_or_to_the_manual():
 
 
 def test_a_change_to_the_planner_runs_the_simulations_but_not_the_forges():
-    found = find_tests(ROOT, ["gitops_rollout/rollout/plan.py"])
-    assert {"tests/rollout", "tests/simulate", "tests/upgrade"} <= set(found)
+    found = find_tests(ROOT, ["gitops_rollout/planner/plan.py"])
+    assert {"tests/planner", "tests/preview/simulate", "tests/upgrade"} <= set(found)
     assert "tests/forge" not in found
 
 

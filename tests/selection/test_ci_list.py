@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tests.preview.simulate.support.pinned_seeds import FOUND_FAULTS
 from tests.project.checkout import ROOT
 from tests.selection.ci_list import (
     BUDGET_SECONDS,
@@ -16,7 +17,6 @@ from tests.selection.ci_list import (
     sum_seconds,
     write_entries,
 )
-from tests.simulate.support.pinned_seeds import FOUND_FAULTS
 
 ENTRIES = read_entries()
 NAMED = [entry.test for entry in ENTRIES if entry.reason != RANKED]

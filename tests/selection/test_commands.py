@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 MIXED = """
 import subprocess, sys
 import pytest
-from gitops_rollout.documents.line_numbers import line_of
+from gitops_rollout.api.documents.line_numbers import line_of
 
 def test_fast():
     line_of(b"a: 1", 1, "a")
@@ -126,7 +126,7 @@ def test_reach_is_recorded_for_each_test_and_its_commands_and_ranked(run, tmp_pa
         test.test.partition("::")[2]: {point.partition(":")[0] for point in test.reach}
         for test in read_measurements(tmp_path / "records")
     }
-    assert all("documents/line_numbers.py" in files[f"test_long[{case}]"] for case in "abcdefgh")
+    assert all("api/documents/line_numbers.py" in files[f"test_long[{case}]"] for case in "abcdefgh")
     assert "__main__.py" in files["test_command"] - files["test_fast"]
 
     assert run("tests.selection", "--list=list", "rank", "records").returncode == 0

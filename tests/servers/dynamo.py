@@ -11,11 +11,11 @@ from itertools import count
 from typing import Any
 
 from gitops_rollout.api.controllers import Dynamo as Way
-from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS
-from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
-from gitops_rollout.simulate.cluster.manifests import Manifest
-from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
-from gitops_rollout.simulate.controllers.protocol import Pod
+from gitops_rollout.preview.simulate.cluster.manifests import Manifest
+from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
+from gitops_rollout.preview.simulate.controllers.protocol import Pod
+from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS
+from gitops_rollout.workloads.dynamograph.observation.pod_labels import GRAPH_LABEL
 from tests.servers.api_server import ApiServer
 from tests.servers.frontend import Frontend, Worker
 from tests.servers.kthena import MERGE, owner_reference

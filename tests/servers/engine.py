@@ -1,6 +1,6 @@
 """A stand-in for an OpenAI-style inference server, and for the pods that run one.
 
-Its events and errors follow llama.cpp's server; tests/probe/test_engines.py runs both.
+Its events and errors follow llama.cpp's server; tests/checks/probe/test_engines.py runs both.
 """
 
 import json
@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 import trustme
 
-from gitops_rollout.probe.client import PodClient
+from gitops_rollout.checks.probe.client import PodClient
 from tests.servers.kthena import MERGE
 
 PORT = 8000

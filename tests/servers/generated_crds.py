@@ -75,7 +75,9 @@ def _model_serving_spec(has_history_limit):
 
 
 def _bundled_spec(kind, version):
-    return expand_schema((files(f"gitops_rollout.kinds.{kind}") / f"crd-{version}.json").read_text("utf-8"))
+    return expand_schema(
+        (files(f"gitops_rollout.workloads.{kind}") / f"crd-{version}.json").read_text("utf-8")
+    )
 
 
 def expand_schema(compact):

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
-from gitops_rollout.simulate.cluster.manifests import Manifest
-from gitops_rollout.simulate.controllers.kthena_groups import KthenaGroups
-from gitops_rollout.simulate.controllers.kthena_roles import KthenaRoles
-from gitops_rollout.simulate.controllers.protocol import Pod
+from gitops_rollout.preview.simulate.cluster.manifests import Manifest
+from gitops_rollout.preview.simulate.controllers.kthena_groups import KthenaGroups
+from gitops_rollout.preview.simulate.controllers.kthena_roles import KthenaRoles
+from gitops_rollout.preview.simulate.controllers.protocol import Pod
+from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from tests.servers.api_server import ApiServer
 
 LABELS = "modelserving.volcano.sh"

@@ -6,7 +6,7 @@ from random import Random
 from threading import Event, Thread
 from typing import Any
 
-from gitops_rollout.traffic.gateway_api.precedence import Request, route_request
+from gitops_rollout.workloads.routes.gateway_api.precedence import Request, route_request
 from tests.servers.api_server import ApiServer
 from tests.servers.routers import REVISION, RoutedPlayer, send_request
 

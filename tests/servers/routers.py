@@ -18,7 +18,7 @@ from typing import Any
 
 from gitops_rollout.api.router.calls import RouterCall, RouterResponse
 from gitops_rollout.api.router.status import WORKERS_PATH
-from gitops_rollout.ports import Routers
+from gitops_rollout.infra.ports import Routers
 from tests.cli.shell import start_process
 from tests.servers.dynamo import DynamoPlayer, RunningPod
 

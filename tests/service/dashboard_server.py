@@ -12,14 +12,14 @@ from urllib.request import urlopen
 
 from gitops_rollout.api.settings.schema import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.history.output_history import open_output_history
-from gitops_rollout.pipeline.runner import open_pipeline
 from gitops_rollout.service.dashboard.live_data import LiveData
 from gitops_rollout.service.dashboard.routes import Dashboard
 from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.history.output_history import open_output_history
 from gitops_rollout.service.http.probes import HealthProbes
 from gitops_rollout.service.http.server import serve_http
 from gitops_rollout.service.liveness import Liveness
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests.cli.shell import Team
 
 

@@ -8,14 +8,14 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from gitops_rollout.api.errors import BranchProtected
 from gitops_rollout.api.settings.settings import (
     MetricsSettings,
     NotificationFormat,
     NotifySettings,
     OutputSettings,
 )
-from gitops_rollout.errors import BranchProtected
-from gitops_rollout.report.failures import FailureRecord
+from gitops_rollout.reconcile.report.failures import FailureRecord
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.http.probes import HealthProbes
 from gitops_rollout.service.liveness import Liveness

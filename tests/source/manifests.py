@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
+from gitops_rollout.workloads.registry import KINDS
 
 CIPHERTEXT = "ENC[AES256_GCM,data:bm90IHJlYWw=,iv:bm90IHJlYWw=,tag:bm90IHJlYWw=,type:str]"
 SOPS = f"sops:\n    lastmodified: 2026-03-01T08:00:00Z\n    mac: {CIPHERTEXT}\n    version: 3.13.1"

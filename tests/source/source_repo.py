@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import MemoryCache
-from gitops_rollout.git.fast_import import CommitIdentity
-from gitops_rollout.git.remote import Remote
-from gitops_rollout.git.repository import open_repository
-from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.infra.cache.content_cache import MemoryCache
+from gitops_rollout.infra.git.fast_import import CommitIdentity
+from gitops_rollout.infra.git.remote import Remote
+from gitops_rollout.infra.git.repository import open_repository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import SourceReader
+from gitops_rollout.workloads.registry import KINDS
 from tests import gitrepo
 from tests.programs import program
 

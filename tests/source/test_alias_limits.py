@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.documents.oversized import ALIAS_BOMB
+from tests.api.documents.oversized import ALIAS_BOMB
 from tests.source.source_repo import codes, config, kustomize_runner
 
 

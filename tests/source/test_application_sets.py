@@ -5,7 +5,7 @@ from contextlib import closing
 import pytest
 import yaml
 
-from gitops_rollout.semantics.budget import Budget
+from gitops_rollout.api.semantics.budget import Budget
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.go_template import render_go_template
 from tests.source.source_repo import SourceRepo

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from gitops_rollout.diff.read_side import NO_PIPELINE
-from gitops_rollout.documents.load import Limits
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.preview.diff.read_side import NO_PIPELINE
 from gitops_rollout.reconcile.desired_state import DesiredState
 from tests.reconcile.support.specs import routed
 from tests.source.helm.charts import SERVING, chart, release

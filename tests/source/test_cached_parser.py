@@ -5,13 +5,13 @@ from dataclasses import dataclass, field
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.cache.content_cache import MemoryCache
-from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
-from gitops_rollout.kinds.modelserving.kind import ModelServingKind
+from gitops_rollout.infra.cache.content_cache import MemoryCache
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import SourceReader
+from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
+from gitops_rollout.workloads.modelserving.kind import ModelServingKind
 from tests.source.source_repo import SourceRepo, config, kustomize_runner, serving
 
 pytestmark = pytest.mark.slow

@@ -4,10 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, mapping
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.items import (
     ItemCategory,
@@ -17,6 +16,7 @@ from gitops_rollout.source.items import (
     encode_parsed_files,
 )
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.workloads.registry import KINDS
 from tests.source.source_repo import SourceRepo, codes, config, key, serving, warning_codes
 
 DGD = """apiVersion: nvidia.com/v1beta1

@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.workloads.registry import KINDS
 from tests.source.source_repo import SourceRepo, codes, config, key, serving
 
 

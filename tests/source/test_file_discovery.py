@@ -2,8 +2,8 @@
 
 import pytest
 
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.source.reader import SourceReader
 from tests.source.source_repo import SourceRepo, codes, key, serving, warning_codes
 

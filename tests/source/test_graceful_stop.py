@@ -4,8 +4,8 @@ import pytest
 import yaml
 
 from gitops_rollout.source.lint.graceful_stop import describe_abrupt_stop
-from tests.traffic.kthena.files import EXAMPLE, with_spec
-from tests.traffic.kthena.source import KEY, read_source
+from tests.workloads.routes.kthena.files import EXAMPLE, with_spec
+from tests.workloads.routes.kthena.source import KEY, read_source
 
 
 @pytest.mark.parametrize(

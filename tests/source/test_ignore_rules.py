@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.source.lint.manifests.ignore_rules import ignores_replicas
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, classify_fields
-from tests.onboarding.manifests import deployment, service
+from tests.setup.manifests import deployment, service
 
 CHAT = deployment()
 PATHS = {"paths": ["/spec/replicas"]}

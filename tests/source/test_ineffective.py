@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.settings.schema import settings_from_urls
-from gitops_rollout.diff.read_side import read_side
-from gitops_rollout.kinds.registry import kinds_of
+from gitops_rollout.preview.diff.read_side import read_side
 from gitops_rollout.source.ineffective import audit_source, lint_ended_freezes, lint_source
 from gitops_rollout.source.lint.fields import RULES
+from gitops_rollout.workloads.registry import kinds_of
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.specs import policy, serving
 from tests.source.policy_files import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.source.kustomize.runner import find_kustomize_binary
 
 

@@ -5,11 +5,11 @@ import json
 import pytest
 
 from gitops_rollout.api.config_maps import ConfigMapStatus
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.config_maps import classify_config_map
 from gitops_rollout.source.items import ItemCategory
+from gitops_rollout.workloads.registry import KINDS
 from tests.project.checkout import ROOT
 from tests.source.manifests import classify, graph, manifest, warnings_of
 from tests.source.source_repo import policy, serving

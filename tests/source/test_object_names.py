@@ -5,13 +5,13 @@ import subprocess
 import pytest
 import yaml
 
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.passthrough.deletion_confirmations import entry_names, match_confirmations
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.deletion_confirmations import entry_names, match_confirmations
 from tests.cluster.conftest import stage_example
 from tests.programs import program
 from tests.reconcile.support.world import World, codes
-from tests.traffic.kthena.source import read_source
+from tests.workloads.routes.kthena.source import read_source
 
 RBAC = "rbac.authorization.k8s.io/v1"
 ROLES = ["reader", "Reader", "reader?all", "reader#2", "Team A: (dev|ops)", "jo_e+1@example.com", "läser\\*"]

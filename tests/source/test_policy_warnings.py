@@ -10,14 +10,14 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.diff.read_side import read_side
-from gitops_rollout.kinds.registry import known_kinds
+from gitops_rollout.preview.diff.read_side import read_side
 from gitops_rollout.source.lint.steps import StepForecast
+from gitops_rollout.workloads.registry import known_kinds
 from tests.cli.shell import create_team, run
+from tests.planner.support.stage import Stage
 from tests.programs import program
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import serving
-from tests.rollout.support.stage import Stage
 from tests.source.policy_files import ADOPT, CHAT, GRAPH, HEADER, PARALLEL, ROUTE, files, write
 from tests.source.source_repo import SourceRepo, policy
 

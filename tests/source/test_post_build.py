@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.semantics.flux_variables import Variables
+from gitops_rollout.api.semantics.flux_variables import Variables
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests.programs import program

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.source.lint.readiness import describe_missing_probe
-from tests.rollout.support.stage import KEY
+from tests.planner.support.stage import KEY
 
 ENGINE = {"image": "vllm/vllm-openai:1"}
 GPU = {"resources": {"limits": {"nvidia.com/gpu": 1}}}

@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import mapping
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.registry import KINDS
-from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from gitops_rollout.source.classify.classification import ParseOptions, classify_document
 from gitops_rollout.source.items import ItemCategory
+from gitops_rollout.workloads.registry import KINDS
+from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from tests.shared import REPEATS_A_KEY, SHARED, case, shared
 from tests.source.source_repo import SourceRepo, codes, key, warning_codes
 

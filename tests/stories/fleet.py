@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.settings.settings import (
     ClusterSettings,
     OutputSettings,
@@ -19,17 +20,16 @@ from gitops_rollout.api.settings.settings import (
     SourceSettings,
 )
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import MemoryCache
 from gitops_rollout.cli.approval import approve_gate
 from gitops_rollout.cli.delivery import Delivery
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import Refused
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.ports import StoredBlob
+from gitops_rollout.infra.cache.content_cache import MemoryCache
+from gitops_rollout.infra.ports import StoredBlob
+from gitops_rollout.preview.simulate.repository import MAIN, MemoryRepository
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_gate
-from gitops_rollout.simulate.repository import MAIN, MemoryRepository
+from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from gitops_rollout.source.reader import make_reader
 from tests.programs import program

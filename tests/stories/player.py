@@ -7,8 +7,8 @@ import traceback
 from contextlib import contextmanager
 from datetime import timedelta
 
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.stories.fleet import open_fleet
 from tests.stories.judge import Judge, Outcome, Rule
 from tests.stories.published import find_gate, list_manifests, read_view

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.runner import PipelineRunner
 from tests.stories.judge import Rule
 from tests.stories.player import start_story
 from tests.stories.source import Values

@@ -3,11 +3,11 @@
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.passthrough.attachments.acceptance import find_refused, find_unaccepted
-from gitops_rollout.passthrough.attachments.mentions import find_mentions
-from gitops_rollout.passthrough.attachments.successors import Successor
-from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.references import Ref
+from gitops_rollout.source.passthrough.attachments.acceptance import find_refused, find_unaccepted
+from gitops_rollout.source.passthrough.attachments.mentions import find_mentions
+from gitops_rollout.source.passthrough.attachments.successors import Successor
+from gitops_rollout.source.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.source.passthrough.references import Ref
 from tests.takeover.team import guard, manifest, route, rule, target
 
 KEY = WorkloadKey("serving", "ModelServing", "chat")

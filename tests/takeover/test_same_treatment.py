@@ -7,7 +7,7 @@ import yaml
 from hypothesis import event, given
 from hypothesis import strategies as st
 
-from gitops_rollout.onboarding.export import plan_export
+from gitops_rollout.setup.export import plan_export
 from tests.drawn import drawn
 from tests.reconcile.support.world import World
 from tests.takeover import team

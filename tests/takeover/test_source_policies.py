@@ -4,9 +4,9 @@ from itertools import pairwise
 
 import pytest
 
-from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.setup.doctor.pipeline_checks import run_doctor_checks
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.routes import ROUTE, copy_world, merge_steps

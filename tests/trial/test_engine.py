@@ -6,8 +6,8 @@ from threading import Thread
 import pytest
 
 from examples.trial.engine import Engine, parse_options
-from gitops_rollout.rollout.state.facts import Answer
-from tests.probe.support import probe_ports
+from gitops_rollout.planner.state.facts import Answer
+from tests.checks.probe.support import probe_ports
 
 
 @contextmanager

@@ -10,7 +10,7 @@ import yaml
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from tests import gitrepo
-from tests.analysis.support.vllm_history import Pod
+from tests.checks.metrics.support.vllm_history import Pod
 from tests.cluster.support.stage import KthenaPlayers
 from tests.servers import prometheus
 from tests.servers.crds import (

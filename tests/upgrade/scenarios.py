@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, rollout, service
-from tests.traffic.pickers import fleet, specs
+from tests.workloads.routes.pickers import fleet, specs
 
 PRESETS = "  soak: 10m\n  checks: [errors, {preset: ttft, max: 1, onFailure: Rollback}]\n"
 QUERY = """\

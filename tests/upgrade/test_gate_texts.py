@@ -2,12 +2,12 @@
 
 import pytest
 
-from gitops_rollout.gates.metadata import GateBranch, parse_gate_metadata
-from gitops_rollout.gates.text.group_gate import render_group_message
-from gitops_rollout.gates.text.metric_checks_section import hides_failure
-from gitops_rollout.gates.text.pull_request_body import render_pull_request
+from gitops_rollout.output.gates.metadata import GateBranch, parse_gate_metadata
+from gitops_rollout.output.gates.text.group_gate import render_group_message
+from gitops_rollout.output.gates.text.metric_checks_section import hides_failure
+from gitops_rollout.output.gates.text.pull_request_body import render_pull_request
+from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.reconcile import pending_gate
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Observation
 from tests import gitrepo
 from tests.forge.support.fake_testbeds import on_github
 from tests.forge.support.team import create_team

@@ -6,12 +6,12 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Dynamo
-from gitops_rollout.documents.emit import emit
-from tests.kinds.dynamograph.manifests import component, gpu_pod
-from tests.kinds.dynamograph.role_manifests import IMAGE, beta
+from gitops_rollout.api.documents.emit import emit
 from tests.reconcile.support.world import World
 from tests.source.helm.origins import document
 from tests.upgrade.unpacking import start_passes, unpack_release
+from tests.workloads.dynamograph.manifests import component, gpu_pod
+from tests.workloads.dynamograph.role_manifests import IMAGE, beta
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.reconcile.support.fleet import with_args

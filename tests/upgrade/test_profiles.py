@@ -4,8 +4,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.corpus import scenarios
 from tests.reconcile.support.world import World, codes, image, partition

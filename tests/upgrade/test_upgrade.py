@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.reconcile.support.world import codes
 from tests.upgrade.cluster import connect, converge, replay, serve_metrics

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.controllers import parse_kthena_version
-from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
+from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from tests.cli.shell import create_team
 from tests.cluster.support.stage import Stage
 from tests.journeys.cases import MODEL_SERVING

@@ -15,7 +15,7 @@ from itertools import cycle
 from typing import Any
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from tests.servers.api_server import ApiServer
 from tests.servers.kthena import MERGE
 

@@ -4,8 +4,8 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import OLD
 from tests.upstream.clients import IMAGE
+from tests.workloads.routes.kthena.files import OLD
 
 
 def sample(environment, count, headers=None):

@@ -3,9 +3,9 @@
 from tests.cluster.autoscaling.scenario import HPA
 from tests.servers.api_server import wait_until
 from tests.servers.autoscaling import HpaPlayer, running_hpa_controller
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
 from tests.upstream.clients import IMAGE, constant_requests
 from tests.upstream.model_routes import advance_to, sample
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, with_spec
 
 STEPS = [{"replicas": "50%", "traffic": {"weight": 50}}, "100%"]
 

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.cluster.autoscaling.scenario import (
     API_VERSION,
     COUNTED_WORKLOAD,

@@ -12,7 +12,7 @@ import pytest
 import requests
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cli.shell import run
 from tests.cluster.support.service_route import commit_objects, new_stage
 from tests.servers import llama

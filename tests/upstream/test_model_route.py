@@ -7,7 +7,9 @@ import pytest
 import requests
 
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import (
+from tests.upstream.clients import IMAGE, MARK, constant_requests
+from tests.upstream.model_routes import advance_to, deploy, sample
+from tests.workloads.routes.kthena.files import (
     EXAMPLE,
     NEW,
     OLD,
@@ -16,8 +18,6 @@ from tests.traffic.kthena.files import (
     with_constant_group,
     with_spec,
 )
-from tests.upstream.clients import IMAGE, MARK, constant_requests
-from tests.upstream.model_routes import advance_to, deploy, sample
 
 
 def adopt_in_place(stage, files):

@@ -8,18 +8,18 @@ import yaml
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
-from gitops_rollout.kinds.modelserving.kind import ModelServingKind
-from gitops_rollout.kinds.modelserving.revision.controls import controls_of
-from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.simulate.controllers.webhooks import model_serving_refusals
+from gitops_rollout.preview.simulate.controllers.webhooks import model_serving_refusals
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
+from gitops_rollout.workloads.modelserving.kind import ModelServingKind
+from gitops_rollout.workloads.modelserving.revision.controls import controls_of
+from gitops_rollout.workloads.rendering.injection import Injection
 from tests.reconcile.support.specs import policy, serving
 from tests.servers.api_server import wait_until
 from tests.servers.kthena import REVISIONS
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
 from tests.upstream.clients import IMAGE, constant_requests
 from tests.upstream.model_routes import ROUTING, advance_to, deploy
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 QUARTER = """\
   rolloutStrategy:

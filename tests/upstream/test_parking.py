@@ -2,13 +2,13 @@
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
 from tests.upstream.clients import IMAGE, constant_requests
 from tests.upstream.environment import open_environment
 from tests.upstream.kthena import WORKLOADS, Release, serve_kthena
 from tests.upstream.model_routes import advance_to, sample
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, with_spec
 
 STEPS = "steps: [50%, 100%]"
 PARKED = f"{STEPS}, parking: true"

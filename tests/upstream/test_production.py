@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests.forge.support.testbed import MEL
 from tests.manual.clusters import connect, define_monitoring
@@ -22,11 +22,11 @@ from tests.manual.production import NAMESPACE, SET_UP, Production, install
 from tests.servers import prometheus
 from tests.servers.load_generator import background_loop
 from tests.servers.sync_tools import real_controllers, run_sync_tool
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
 from tests.upstream.clients import constant_requests
 from tests.upstream.engines import Engines
 from tests.upstream.kthena import NETWORKING, RealController, Release, serve_kthena
 from tests.upstream.kubelet import Kubelet, running
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 __all__ = ["guide"]
 THIRD = "0.10.3"

@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.service_route import commit_objects, commit_policy, new_stage
 from tests.reconcile.support.services import SERVING, model_serving, service
 from tests.servers.api_server import wait_until

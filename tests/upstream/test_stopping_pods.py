@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
 from tests.upstream.clients import IMAGE, constant_streams
 from tests.upstream.model_routes import deploy
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, with_spec
 
 
 @pytest.mark.parametrize("sleeps", [True, False])

@@ -10,18 +10,18 @@ from threading import Event
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.service_route import commit_objects, new_stage
 from tests.reconcile.support.services import SERVING, model_serving, service
 from tests.servers.api_server import wait_until
 from tests.servers.engine import PORT, Engine, serve_engine
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, disaggregated, with_spec
 from tests.upgrade.unpacking import start_passes, unpack_release
 from tests.upstream.clients import IMAGE
 from tests.upstream.kthena import RealController, Release, serve_kthena
 from tests.upstream.kube_proxy import serve_kube_proxy
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.service_clients import calling, only
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, disaggregated, with_spec
 
 RELEASE = "ac81f745"
 POLICY = """\

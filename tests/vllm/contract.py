@@ -10,13 +10,13 @@ from random import Random
 import aiohttp
 import pytest
 
-from gitops_rollout.analysis.evaluate import evaluate_check
-from gitops_rollout.analysis.prometheus_client import PrometheusClient
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
 from gitops_rollout.api.settings.settings import MetricsSettings
-from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.rollout.state.metric_window import Soak
+from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
+from gitops_rollout.planner.state.metric_window import Soak
+from gitops_rollout.setup.proposal.checks import Checks
 from tests.bench.checks import SUBJECT
 from tests.bench.traffic.engine import Model, Pod, Speed
 from tests.bench.traffic.requests import Request

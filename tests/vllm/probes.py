@@ -7,12 +7,12 @@ from functools import cache
 import pytest
 
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
-from gitops_rollout.probe.client import PodClient
-from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.recording import Recorder, replay_stable
-from gitops_rollout.probe.targets import Target
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.stable_answers import StableAnswers
+from gitops_rollout.checks.probe.client import PodClient
+from gitops_rollout.checks.probe.judge import run_probe
+from gitops_rollout.checks.probe.recording import Recorder, replay_stable
+from gitops_rollout.checks.probe.targets import Target
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.stable_answers import StableAnswers
 from tests.vllm.script import Script
 from tests.vllm.servers import PORT, SPECULATION, TOOLS
 

@@ -3,7 +3,7 @@
 A check decides whether the candidate is healthy enough for the next step. It is a preset (a built-in check),
 a custom query, or a verdict that an external system reports. A query may contain the `PLACEHOLDERS`; `{pods}`
 and `{stable}` expand to label matchers for the pods of the candidate and of stable, the revision it replaces.
-This module only builds queries and descriptions. The `analysis` package runs and evaluates them.
+This module only builds queries and descriptions. `checks.metrics` runs and evaluates them.
 """
 
 import re

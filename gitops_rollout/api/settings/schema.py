@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 from pydantic import Field, ValidationError, model_validator
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, with_at
 from gitops_rollout.api.pipeline_graph import list_watched
 from gitops_rollout.api.problems import Problem
@@ -67,7 +68,6 @@ from gitops_rollout.api.settings.settings import (
     SourceSettings,
 )
 from gitops_rollout.api.validation import validation_problems
-from gitops_rollout.errors import BadSettings
 
 NOT_BUILT = ("format", "promoter")
 """Settings that are planned but not implemented. They get a clearer message than "unknown field"."""

@@ -19,6 +19,7 @@ import typer
 from rich.markup import escape
 
 from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.errors import NotReadable, Refused
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -47,21 +48,20 @@ from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_carried, describe_next_step, describe_owner
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.self_heal import find_last_retry
-from gitops_rollout.errors import NotReadable, Refused
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline.connections import SYNC_CLUSTER_CACHE, resolve_repository_url
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
-from gitops_rollout.report.json_output import problems_json
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.printed_commands import complete_text
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.reconcile.report.json_output import problems_json
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.printed_commands import complete_text
+from gitops_rollout.service.pipeline.connections import SYNC_CLUSTER_CACHE, resolve_repository_url
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from gitops_rollout.source.lint.steps import why_one_step
 from gitops_rollout.source.restriction import restriction_of
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
 
 if TYPE_CHECKING:
     from gitops_rollout.cluster.client.editor import KubernetesEditor

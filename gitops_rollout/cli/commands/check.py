@@ -18,13 +18,13 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import with_options, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.gates.text.external_checks_section import describe_external_check
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.json_output import external_check_json
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict, parse_link, single_line
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.output.gates.text.external_checks_section import describe_external_check
+from gitops_rollout.planner.state.check_verdict import CheckVerdict, parse_link, single_line
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.json_output import external_check_json
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.workloads.registry import workload_ref
 
 check = typer.Typer(
     help="List external checks, or report the result of your own evaluation.", no_args_is_help=True

@@ -16,6 +16,7 @@ from typing import Annotated, cast
 import typer
 from rich.markup import escape
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
@@ -52,20 +53,19 @@ from gitops_rollout.cli.selection import (
     with_options,
 )
 from gitops_rollout.cli.working_tree import find_working_tree, open_uncommitted
-from gitops_rollout.diff.comparison import Comparison, join_pipelines
-from gitops_rollout.diff.headline import write_headline
-from gitops_rollout.diff.locations import STANDARD_INPUT, Location, is_in_source
-from gitops_rollout.diff.objects import Action, field_line, holds_secrets, markdown_lines
-from gitops_rollout.diff.read_side import SideReader
-from gitops_rollout.diff.validation import find_unrelated, join_validations, validate_locations
-from gitops_rollout.diff.workloads import WorkloadComparison
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.git.local_trees import ask_checkout
-from gitops_rollout.kinds.registry import UpstreamSettings, known_kinds, workload_ref
-from gitops_rollout.onboarding.proposal.layout import environment_of
+from gitops_rollout.infra.git.local_trees import ask_checkout
 from gitops_rollout.output.render.diff_text import impact_lines, join_lines, problem_item
-from gitops_rollout.passthrough.display_names import object_name
+from gitops_rollout.preview.diff.comparison import Comparison, join_pipelines
+from gitops_rollout.preview.diff.headline import write_headline
+from gitops_rollout.preview.diff.locations import STANDARD_INPUT, Location, is_in_source
+from gitops_rollout.preview.diff.objects import Action, field_line, holds_secrets, markdown_lines
+from gitops_rollout.preview.diff.read_side import SideReader
+from gitops_rollout.preview.diff.validation import find_unrelated, join_validations, validate_locations
+from gitops_rollout.preview.diff.workloads import WorkloadComparison
 from gitops_rollout.source.lint.manifests.unmanaged import UNGATED_CODES
+from gitops_rollout.source.passthrough.display_names import object_name
+from gitops_rollout.source.survey.units import environment_of
+from gitops_rollout.workloads.registry import UpstreamSettings, known_kinds, workload_ref
 
 
 class DiffFormat(StrEnum):
@@ -205,7 +205,7 @@ def diff(args: DiffOptions) -> None:
     if len(sides) == 1:
         raise BadSettings("B is missing: name both sides, or none to compare HEAD with the working tree")
     # Imported lazily: `validate` does not need it.
-    from gitops_rollout.onboarding.repository_diff import compare_repositories  # noqa: PLC0415
+    from gitops_rollout.preview.diff.without_policy.repositories import compare_repositories  # noqa: PLC0415
 
     with ExitStack() as stack:
         opened = _open_all(stack, args, sides, args.path)
@@ -254,7 +254,7 @@ def validate(args: ValidateOptions) -> None:
     warnings += lint_relax_option(args.relax_rule, result.warnings, reader.kinds.values())
     if args.form is OutputFormat.JSON:
         # Imported lazily: the module also loads the types of pass reports, which slows the start.
-        from gitops_rollout.report import json_output  # noqa: PLC0415
+        from gitops_rollout.reconcile.report import json_output  # noqa: PLC0415
 
         console.show_json(
             {
@@ -426,7 +426,7 @@ def _split_unchanged(result: Comparison) -> tuple[list[WorkloadComparison], list
 
 
 def _print_json(result: Comparison) -> None:
-    from gitops_rollout.report import json_output  # noqa: PLC0415  # slow to import
+    from gitops_rollout.reconcile.report import json_output  # noqa: PLC0415  # slow to import
 
     workloads: Json = [
         {**json_output.key_json(workload.key), **json_output.impact_json(workload.impact)}

@@ -1,4 +1,4 @@
-"""The `doctor check` and `doctor upgrade` commands. The checks themselves are in the `cli.doctor` package."""
+"""The `doctor check` and `doctor upgrade` commands. The checks are in `setup.doctor`."""
 
 import re
 from collections import Counter
@@ -11,11 +11,10 @@ from rich.markup import escape
 from typer.core import TyperGroup
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
-from gitops_rollout.cli.doctor.upgrade_impact import UpgradePredictor, predict_upgrade_impact
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
 from gitops_rollout.cli.options import FormatOption, OutputFormat
@@ -23,19 +22,20 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import for_each_pipeline, parse_kthena_option, with_pipeline
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.dynamograph.revision.controller_upgrade import predict_dynamo_upgrade
-from gitops_rollout.kinds.modelserving.controllers import CONTROLLERS
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING, ModelServingKind
-from gitops_rollout.kinds.modelserving.revision.controller_upgrade import (
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.setup.doctor.pipeline_checks import run_doctor_checks
+from gitops_rollout.setup.doctor.upgrade_impact import UpgradePredictor, predict_upgrade_impact
+from gitops_rollout.workloads.changes.controller_upgrade import UpgradeImpact
+from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
+from gitops_rollout.workloads.dynamograph.revision.controller_upgrade import predict_dynamo_upgrade
+from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING, ModelServingKind
+from gitops_rollout.workloads.modelserving.revision.controller_upgrade import (
     list_upgrade_notes,
     predict_kthena_upgrade,
 )
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.controller_upgrade import UpgradeImpact
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
 
 _CHECK_COLUMNS = ("CHECK", "RESULT", "DETAILS")
 _UPGRADE_COLUMNS = ("WORKLOAD", "RESTARTS", "PODS", "GPUS", "WHAT TO DO")

@@ -8,10 +8,10 @@ from typing import Annotated
 import typer
 
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.cli.help_page import fill
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
-from gitops_rollout.errors import BadSettings
 
 _WIDTH = 80
 _MAX_SUGGESTIONS = 2

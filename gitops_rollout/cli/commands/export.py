@@ -12,16 +12,16 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.cli.options import FormatOption, OutputFormat
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import with_pipeline
-from gitops_rollout.errors import Refused
-from gitops_rollout.onboarding.export import Export, plan_export
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.report.printed_commands import complete_text
+from gitops_rollout.reconcile.report.printed_commands import complete_text
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.setup.export import Export, plan_export
 
 _DO_NOT_EDIT = (
     "the names of workloads and ConfigMap copies: a change restarts pods",

@@ -27,12 +27,12 @@ from gitops_rollout.cli.printing.details import Details
 from gitops_rollout.cli.printing.layout import Verbose, show_command, show_line
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.selection import for_each_pipeline, with_workload
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report import json_output
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.printed_commands import complete_commands
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.workloads.registry import workload_ref
 
 gate = typer.Typer(help="List, approve, decline or retry gates.", no_args_is_help=True)
 

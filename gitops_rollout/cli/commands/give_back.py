@@ -16,6 +16,7 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
@@ -43,18 +44,17 @@ from gitops_rollout.cluster.sync_tools.hand_over import HandOver, Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET
-from gitops_rollout.errors import Refused
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.onboarding.retirement.bootstrap import name_bootstrap
-from gitops_rollout.onboarding.retirement.restoring import Restorer
-from gitops_rollout.onboarding.retirement.return_cost import Cost, Return, assess_return, count_ready
-from gitops_rollout.onboarding.synced.builds import Builder
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import read_manifests
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.setup.retirement.bootstrap import name_bootstrap
+from gitops_rollout.setup.retirement.restoring import Restorer
+from gitops_rollout.setup.retirement.return_cost import Cost, Return, assess_return, count_ready
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.survey.builds import Builder
+from gitops_rollout.workloads.registry import workload_ref
 
 _SERVICE = ObjectName("apps", "Deployment", "gitops-rollout", "gitops-rollout")
 _ROUNDS = 15

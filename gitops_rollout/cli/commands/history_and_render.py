@@ -10,6 +10,9 @@ from typing import Annotated
 import typer
 from rich.markup import escape
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import BadSettings, Refused
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cli.fallback_cache import open_for_reading
@@ -18,24 +21,21 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.history import show_history
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import with_workload
-from gitops_rollout.diff.revisions import compare_revisions, require_revision
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import BadSettings, Refused
-from gitops_rollout.history.events import Event, read_events
-from gitops_rollout.history.output_history import fetch_output_history, read_recorded_workload
-from gitops_rollout.history.reviews import with_reviews
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import kinds_of, workload_ref
-from gitops_rollout.pipeline.connections import connect_forge
-from gitops_rollout.report import json_output
-from gitops_rollout.revision.record import Revision, build_copy
-from gitops_rollout.rollout.controller_profile import select_profile
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.controller_profile import select_profile
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.strategies.registry import strategy_of
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.preview.diff.revisions import compare_revisions, require_revision
+from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.service.history.events import Event, read_events
+from gitops_rollout.service.history.output_history import fetch_output_history, read_recorded_workload
+from gitops_rollout.service.history.reviews import with_reviews
+from gitops_rollout.service.pipeline.connections import connect_forge
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import kinds_of, workload_ref
+from gitops_rollout.workloads.revisions.record import Revision, build_copy
 
 
 @with_workload

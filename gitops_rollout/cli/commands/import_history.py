@@ -11,18 +11,18 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.cli.command_runner import deliver_and_exit
 from gitops_rollout.cli.input_files import read_within_limit
 from gitops_rollout.cli.options import FormatOption, OutputFormat, expand_home
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import with_workload
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.workloads.registry import kind_named
 
 
 @with_workload

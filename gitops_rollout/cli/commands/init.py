@@ -9,24 +9,14 @@ from typing import Any
 
 import typer
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, mapping, sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
-from gitops_rollout.cli.init.deployment import Target, add_deployment, over_https, parse_target
-from gitops_rollout.cli.init.earlier_run import EarlierRun, load_run
-from gitops_rollout.cli.init.editor_support import (
-    SCHEMA_FOLDER,
-    SCHEMAS,
-    link_schemas,
-    list_missing_schemas,
-    schema_path,
-)
-from gitops_rollout.cli.init.next_steps import PROPOSAL_FOLDER, NextSteps
-from gitops_rollout.cli.init.proposing import Proposer
-from gitops_rollout.cli.init.writing import explain_kept, write_files
 from gitops_rollout.cli.options import (
     DynamoOption,
     DynamoVersionOption,
@@ -41,21 +31,32 @@ from gitops_rollout.cli.selection import (
     parse_dynamo_version_option,
     parse_kthena_option,
 )
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.git.local_trees import DiskTree
-from gitops_rollout.onboarding.proposal.home import HomeChoice
-from gitops_rollout.onboarding.proposal.result import Proposal, Request
-from gitops_rollout.onboarding.proposal.routes import GatewayChoice
-from gitops_rollout.onboarding.proposal.summary import describe_left_out, summarize
-from gitops_rollout.onboarding.repository import Checkout, OpenedSource, locate_checkout, open_specs
-from gitops_rollout.onboarding.survey import SourceFiles
-from gitops_rollout.pipeline.settings_file import (
+from gitops_rollout.infra.git.checkout import Checkout, locate_checkout
+from gitops_rollout.infra.git.local_trees import DiskTree
+from gitops_rollout.service.pipeline.settings_file import (
     DEFAULT_SETTINGS_FILE,
     load_limits,
     load_settings,
     read_settings_document,
 )
+from gitops_rollout.setup.init.deployment import Target, add_deployment, over_https, parse_target
+from gitops_rollout.setup.init.earlier_run import EarlierRun, load_run
+from gitops_rollout.setup.init.editor_support import (
+    SCHEMA_FOLDER,
+    SCHEMAS,
+    link_schemas,
+    list_missing_schemas,
+    schema_path,
+)
+from gitops_rollout.setup.init.next_steps import PROPOSAL_FOLDER, NextSteps
+from gitops_rollout.setup.init.proposing import Proposer
+from gitops_rollout.setup.init.writing import explain_kept, write_files
+from gitops_rollout.setup.proposal.home import HomeChoice
+from gitops_rollout.setup.proposal.result import Proposal, Request
+from gitops_rollout.setup.proposal.routes import GatewayChoice
+from gitops_rollout.setup.proposal.summary import describe_left_out, summarize
+from gitops_rollout.setup.repository import OpenedSource, open_specs
+from gitops_rollout.source.survey.folders import SourceFiles
 
 _REMOTE_TIMEOUT = 20
 _SETTINGS_ONLY_TIMEOUT = 8

@@ -9,28 +9,28 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import BadSettings, Refused, RolloutError
 from gitops_rollout.api.json_values import at, sequence
 from gitops_rollout.cli.commands.adopt import run_adoption
 from gitops_rollout.cli.exit_codes import ExitCode
-from gitops_rollout.cli.install.folder import InstallFolder, open_folder, run_kubectl
 from gitops_rollout.cli.install.hand_over import PlannedHandOver, refuse
-from gitops_rollout.cli.install.service_config import build_service_config
 from gitops_rollout.cli.install.steps import CheckFailed, Installer, Step
 from gitops_rollout.cli.options import Config, expand_home
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import PipelineOptions, select_pipelines, timeout_seconds
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import BadSettings, Refused, RolloutError
-from gitops_rollout.onboarding.deploy import shipped
-from gitops_rollout.onboarding.deploy.installation import SECRETS_SCRIPT
-from gitops_rollout.onboarding.deploy.plan import PLAN_FILE
-from gitops_rollout.onboarding.deploy.secrets_script import CHECK_ONLY
-from gitops_rollout.onboarding.deploy.service import PLACEHOLDER_IMAGE
-from gitops_rollout.onboarding.repository import locate_checkout
-from gitops_rollout.pipeline.connections import resolve_repository_url
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.pipeline.settings_file import default_settings_file
+from gitops_rollout.infra.git.checkout import locate_checkout
+from gitops_rollout.service.pipeline.connections import resolve_repository_url
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.settings_file import default_settings_file
+from gitops_rollout.setup.deploy import shipped
+from gitops_rollout.setup.deploy.installation import SECRETS_SCRIPT
+from gitops_rollout.setup.deploy.plan import PLAN_FILE
+from gitops_rollout.setup.deploy.secrets_script import CHECK_ONLY
+from gitops_rollout.setup.deploy.service import PLACEHOLDER_IMAGE
+from gitops_rollout.setup.install.folder import InstallFolder, open_folder, run_kubectl
+from gitops_rollout.setup.install.service_config import build_service_config
 
 DEFAULT_FOLDER = Path("install")
 

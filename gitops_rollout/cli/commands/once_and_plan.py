@@ -19,14 +19,14 @@ from gitops_rollout.cli.printing import console, rollouts
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import for_each_pipeline
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.report import json_output
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.workload_status import Tense
+from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.printed_commands import complete_commands
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
+from gitops_rollout.workloads.registry import workload_ref
 
 
 @for_each_pipeline

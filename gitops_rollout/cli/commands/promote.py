@@ -13,8 +13,8 @@ from gitops_rollout.cli.options import ANSWER_TIMEOUT, AnswerTimeout, FormatOpti
 from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import timeout_seconds, with_options, with_workload
-from gitops_rollout.git.user_identity import current_user_identity
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.infra.git.user_identity import current_user_identity
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

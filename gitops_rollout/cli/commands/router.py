@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 from typer import Option
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.cli.commands.router_conformance import conformance
 from gitops_rollout.cli.options import LogFormat, OutputFormat, file_option, parsing_option
 from gitops_rollout.cli.selection import with_options
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.report.pass_log import start_logging
+from gitops_rollout.reconcile.report.pass_log import start_logging
 
 if TYPE_CHECKING:
     from gitops_rollout.router.reference.listeners import Ports

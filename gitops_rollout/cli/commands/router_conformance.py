@@ -12,6 +12,7 @@ from rich.markup import escape
 from rich.table import Table
 from typer import Argument, Option
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
 from gitops_rollout.api.text.controls import single_line
@@ -19,9 +20,8 @@ from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat, file_option
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selection import with_options
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.net.tls import create_tls_context
+from gitops_rollout.infra.net.secrets import SecretReader
+from gitops_rollout.infra.net.tls import create_tls_context
 
 if TYPE_CHECKING:
     from gitops_rollout.router.conformance.bench import Target

@@ -9,14 +9,14 @@ from typing import Annotated
 import typer
 from pydantic import TypeAdapter, ValidationError
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.field_types import Address
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import Config, LogFormat, OutputFormat
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.pipeline.settings_file import default_settings_file, load_settings
-from gitops_rollout.report.pass_log import start_logging
+from gitops_rollout.reconcile.report.pass_log import start_logging
 from gitops_rollout.service.main_loop import Service
+from gitops_rollout.service.pipeline.settings_file import default_settings_file, load_settings
 from gitops_rollout.service.settings_reload import SettingsFile
 
 MetricsListen = Annotated[

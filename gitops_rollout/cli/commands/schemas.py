@@ -5,9 +5,9 @@ from typing import Annotated
 
 import typer
 
-from gitops_rollout.cli.init.editor_support import SCHEMAS, read_schema, schema_path
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.cli.printing import console
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.setup.init.editor_support import SCHEMAS, read_schema, schema_path
 
 
 def schemas(folder: Annotated[Path, typer.Argument(help="The root of the checkout")] = Path()) -> None:

@@ -1,7 +1,7 @@
 """The `simulate` command: run a whole rollout in memory and print its timeline.
 
 It needs no cluster, Git repository or network. This module reads the manifests and formats the result; the
-simulation is in the `simulate` package.
+simulation is in `preview.simulate`.
 """
 
 import os
@@ -17,7 +17,9 @@ from rich.markup import escape
 from rich.table import Table
 
 from gitops_rollout.api.controllers import Dynamo, Kthena
+from gitops_rollout.api.documents.load import Limits
 from gitops_rollout.api.duration import parse_duration_value
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.api.text.controls import single_line
@@ -47,24 +49,22 @@ from gitops_rollout.cli.selection import (
     parse_kthena_option,
     with_options,
 )
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.registry import UpstreamSettings
-from gitops_rollout.pipeline.settings_file import load_limits
-from gitops_rollout.report.summaries import plain_summary
-from gitops_rollout.simulate.faults import Faults, fault_descriptions
-from gitops_rollout.simulate.invariants.coverage import Coverage, TickCounts
-from gitops_rollout.simulate.invariants.definition import Violation
-from gitops_rollout.simulate.run import SimulationResult, run_simulation
-from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
-from gitops_rollout.timeline.rows import (
+from gitops_rollout.planner.timeline.rows import (
     ReplicaCount,
     TimelineRow,
     format_percent,
     format_replicas,
     format_traffic,
 )
-from gitops_rollout.timeline.svg import render_timeline_svg
+from gitops_rollout.planner.timeline.svg import render_timeline_svg
+from gitops_rollout.preview.simulate.faults import Faults, fault_descriptions
+from gitops_rollout.preview.simulate.invariants.coverage import Coverage, TickCounts
+from gitops_rollout.preview.simulate.invariants.definition import Violation
+from gitops_rollout.preview.simulate.run import SimulationResult, run_simulation
+from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
+from gitops_rollout.reconcile.report.summaries import plain_summary
+from gitops_rollout.service.pipeline.settings_file import load_limits
+from gitops_rollout.workloads.registry import UpstreamSettings
 
 _MIN_TABLE_WIDTH = 80
 _ACTOR_COLOURS = {

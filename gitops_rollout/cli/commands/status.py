@@ -13,6 +13,7 @@ from typing import Annotated, NoReturn
 
 import typer
 
+from gitops_rollout.api.errors import RolloutError, Transient
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.pipeline_graph import list_earlier
 from gitops_rollout.api.workload import WorkloadKey
@@ -27,14 +28,13 @@ from gitops_rollout.cli.printing.status import PipelineStatus, show_details, sho
 from gitops_rollout.cli.selected import SelectedPipeline, SelectedWorkload
 from gitops_rollout.cli.selection import with_all_pipelines
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.errors import RolloutError, Transient
-from gitops_rollout.pipeline.outage_log import OUTPUT_ERRORS, has_outage
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.report import json_output
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.printed_commands import complete_commands, complete_text
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.planner.state.external_checks import CheckState
+from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.printed_commands import complete_commands, complete_text
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.service.pipeline.outage_log import OUTPUT_ERRORS, has_outage
+from gitops_rollout.service.pipeline.runner import PipelineRunner
 
 _POLL_SECONDS = 2.0
 """Seconds between two polls. While nothing changes, a poll costs one request to each repository."""

@@ -14,10 +14,10 @@ from gitops_rollout.cli.printing.overview import Line, describe_briefly, show_li
 from gitops_rollout.cli.selected import SelectedWorkload
 from gitops_rollout.cli.selection import timeout_seconds, with_workload
 from gitops_rollout.cli.workload_lookup import find_workload
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import Reason, Trait, reasons_with
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.external_checks import CheckState
+from gitops_rollout.planner.state.external_checks import CheckState
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Reason, Trait, reasons_with
+from gitops_rollout.reconcile.report.workload_status import Tense
 
 
 class WaitGoal(StrEnum):

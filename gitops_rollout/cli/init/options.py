@@ -8,18 +8,19 @@ from typing import Annotated
 
 import typer
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.gateway_profiles import PROFILES
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.locations import normalize_folder
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cli.options import expand_home, parsing_option
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.onboarding.deploy.sync import SyncTool
-from gitops_rollout.onboarding.live_cluster import current_context
-from gitops_rollout.onboarding.planner import parse_pipeline
-from gitops_rollout.onboarding.proposal.result import Request
-from gitops_rollout.onboarding.proposal.routes import GatewayChoice
-from gitops_rollout.onboarding.repository import Checkout
+from gitops_rollout.infra.git.checkout import Checkout
+from gitops_rollout.setup.deploy.sync import SyncTool
+from gitops_rollout.setup.init.earlier_run import split_label, split_prometheus
+from gitops_rollout.setup.live_cluster import current_context
+from gitops_rollout.setup.planner import parse_pipeline
+from gitops_rollout.setup.proposal.result import Request
+from gitops_rollout.setup.proposal.routes import GatewayChoice
 
 OWN_OUTPUT_BRANCH = "rollouts"
 """The output branch if the source repository also holds the output."""
@@ -262,12 +263,6 @@ def parse_contexts(flag: str, contexts: Sequence[str], kubeconfig: str | None) -
     return clusters
 
 
-def split_prometheus(argument: str) -> tuple[str, str]:
-    """Return the pipeline, or "", and the URL, which may itself contain `=`."""
-    named = re.fullmatch(r"([^=:/]*)=(.*)", argument)
-    return (named[1], named[2]) if named else ("", argument)
-
-
 def parse_prometheus(arguments: Sequence[str], pipeline: Object) -> dict[str, str]:
     urls = dict(map(split_prometheus, arguments))
     if len(urls) < len(arguments) or not all(urls.values()):
@@ -275,14 +270,6 @@ def parse_prometheus(arguments: Sequence[str], pipeline: Object) -> dict[str, st
     for url in urls.values():
         validate_pipeline({**pipeline, "metrics": {"url": url}})
     return urls
-
-
-def split_label(argument: str) -> tuple[str, str, str]:
-    """Return the pipeline, or "", and the label's name and value. Raises BadSettings."""
-    parts = re.fullmatch(r"(?:([^=]*)=)?([A-Za-z_]\w*)=(.+)", argument, re.ASCII)
-    if parts is None:
-        raise BadSettings("--prometheus-label: write [PIPELINE=]NAME=VALUE, such as prod-eu=cluster=eu-1")
-    return parts[1] or "", parts[2], parts[3]
 
 
 def parse_labels(arguments: Sequence[str]) -> dict[str, Object]:

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import typer
 
+from gitops_rollout.api.errors import CredentialsRefused
 from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.cli.help_page import fill
-from gitops_rollout.cli.init.next_steps import NextSteps
 from gitops_rollout.cli.printing import console
-from gitops_rollout.errors import CredentialsRefused
-from gitops_rollout.onboarding.proposal.result import Proposal
-from gitops_rollout.onboarding.repository import OpenedSource
+from gitops_rollout.setup.init.next_steps import NextSteps
+from gitops_rollout.setup.proposal.result import Proposal
+from gitops_rollout.setup.repository import OpenedSource
 
 
 def warn_of_source(opened: OpenedSource) -> None:

@@ -13,7 +13,7 @@ from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cluster.sync_tools.owners import OwnerState
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state.model import State
 
 
 @dataclass(slots=True)

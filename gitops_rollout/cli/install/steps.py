@@ -14,23 +14,23 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property, partial
 
+from gitops_rollout.api.errors import Refused, RolloutError
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
-from gitops_rollout.cli.install.folder import InstallFolder, describe_site, run_kubectl, try_kubectl
 from gitops_rollout.cli.install.hand_over import PlannedHandOver
 from gitops_rollout.cli.selected import SelectedPipeline
-from gitops_rollout.errors import Refused, RolloutError
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.onboarding.deploy.installation import SECRETS_SCRIPT
-from gitops_rollout.onboarding.deploy.plan import SitePlan
-from gitops_rollout.onboarding.deploy.remote_access import KUBECONFIG_SCRIPT
-from gitops_rollout.onboarding.deploy.secrets_script import kubectl_for
-from gitops_rollout.onboarding.deploy.service import NAMESPACE
-from gitops_rollout.pipeline.connections import connect_forge
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.service.pipeline.connections import connect_forge
+from gitops_rollout.setup.deploy.installation import SECRETS_SCRIPT
+from gitops_rollout.setup.deploy.plan import SitePlan
+from gitops_rollout.setup.deploy.remote_access import KUBECONFIG_SCRIPT
+from gitops_rollout.setup.deploy.secrets_script import kubectl_for
+from gitops_rollout.setup.deploy.service import NAMESPACE
+from gitops_rollout.setup.install.folder import InstallFolder, describe_site, run_kubectl, try_kubectl
+from gitops_rollout.workloads.registry import workload_ref
 
 _SERVICE = (f"--namespace={NAMESPACE}", "deployment/gitops-rollout")
 _POLL_SECONDS = 5

@@ -19,7 +19,7 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.controls import printable_json, replace_controls, single_line
 from gitops_rollout.cli.help_page import fill
-from gitops_rollout.net.progress import listening
+from gitops_rollout.infra.net.progress import listening
 from gitops_rollout.output.render.diff_text import BLOCK_INDENT, change_lines, component_line
 
 

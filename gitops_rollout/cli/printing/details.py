@@ -19,24 +19,24 @@ from gitops_rollout.cli.printing.layout import (
     show_line,
     width,
 )
-from gitops_rollout.gates.text.downtime_notice import begins_downtime
-from gitops_rollout.gates.text.external_checks_section import report_command
-from gitops_rollout.gates.text.pod_impact import describe_scaling
-from gitops_rollout.gates.text.step_phrases import format_pods_and_gpus
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.output.gates.text.downtime_notice import begins_downtime
+from gitops_rollout.output.gates.text.external_checks_section import report_command
+from gitops_rollout.output.gates.text.pod_impact import describe_scaling
+from gitops_rollout.output.gates.text.step_phrases import format_pods_and_gpus
 from gitops_rollout.output.render.diff_text import change_lines
-from gitops_rollout.report.check_rows import CheckResult
-from gitops_rollout.report.conditions import inspection_command
-from gitops_rollout.report.health import format_span
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import Health, Reason
-from gitops_rollout.report.revision_rows import RevisionRow
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense, Waiting, may_end_early
-from gitops_rollout.report.workload_view import StepState, WorkloadView, split_image
-from gitops_rollout.rollout.state.facts import Answer, ContainerOutput, ObservedPod, PodState
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.planner.state.facts import Answer, ContainerOutput, ObservedPod, PodState
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.reconcile.report.check_rows import CheckResult
+from gitops_rollout.reconcile.report.conditions import inspection_command
+from gitops_rollout.reconcile.report.health import format_span
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Health, Reason
+from gitops_rollout.reconcile.report.revision_rows import RevisionRow
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense, Waiting, may_end_early
+from gitops_rollout.reconcile.report.workload_view import StepState, WorkloadView, split_image
+from gitops_rollout.workloads.registry import workload_ref
 
 _STEP_MARKS = {
     StepState.DONE: "✔",

@@ -10,10 +10,10 @@ from contextlib import nullcontext, redirect_stdout
 
 import typer
 
+from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.printing import console
-from gitops_rollout.errors import BadSettings, RolloutError
 
 _WORST_FIRST = (ExitCode.FAILED, ExitCode.USAGE, ExitCode.REFUSED, ExitCode.FINE)
 

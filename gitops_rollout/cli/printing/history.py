@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 
 from gitops_rollout.cli.printing.layout import show_field, show_line
-from gitops_rollout.history.events import Event
-from gitops_rollout.report.json_output import history_json
-from gitops_rollout.report.summaries import plain_summary
-from gitops_rollout.revision.describe import describe_revision_by_id
-from gitops_rollout.rollout.state.inputs import PublishedState
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.reconcile.report.json_output import history_json
+from gitops_rollout.reconcile.report.summaries import plain_summary
+from gitops_rollout.service.history.events import Event
+from gitops_rollout.workloads.revisions.describe import describe_revision_by_id
 
 _TIME_WIDTH = len("2026-01-05T12:00:00Z: ")
 

@@ -13,7 +13,7 @@ from rich.cells import cell_len, set_cell_size
 from rich.text import Text
 
 from gitops_rollout.cli.printing.console import out
-from gitops_rollout.report.reasons import Health
+from gitops_rollout.reconcile.report.reasons import Health
 
 Verbose = Annotated[
     bool, typer.Option("--verbose", "-v", help="Show each workload in full, with its changed fields")

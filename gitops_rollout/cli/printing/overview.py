@@ -18,9 +18,9 @@ from gitops_rollout.cli.printing.layout import (
     width,
     wrap,
 )
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.reasons import Health
-from gitops_rollout.report.workload_view import WorkloadView, split_image
+from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.workload_view import WorkloadView, split_image
+from gitops_rollout.workloads.registry import workload_ref
 
 _GAP = "  "
 _USUAL_CAUSE, _LEAST_CAUSE = 34, 18

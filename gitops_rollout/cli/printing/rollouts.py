@@ -17,12 +17,12 @@ from gitops_rollout.cli.printing.console import out, show_message, show_problems
 from gitops_rollout.cli.printing.details import Details, describe_cost
 from gitops_rollout.cli.printing.layout import show_command, show_field, show_line
 from gitops_rollout.cli.printing.overview import Line, show_lines, sort_lines
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.report.failures import FAILURE_WARNINGS, failures_of
-from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport, shared_notes
-from gitops_rollout.report.reasons import Health
-from gitops_rollout.report.status_formatter import StatusFormatter
-from gitops_rollout.report.workload_status import Tense
+from gitops_rollout.reconcile.report.failures import FAILURE_WARNINGS, failures_of
+from gitops_rollout.reconcile.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport, shared_notes
+from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.workload_status import Tense
+from gitops_rollout.workloads.registry import workload_ref
 
 _MAX_WORKLOADS = 30
 """The maximum number of workloads that a pass lists on a terminal. Piped output lists all."""

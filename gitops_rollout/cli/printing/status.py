@@ -15,10 +15,10 @@ from gitops_rollout.cli.printing.overview import (
     sort_lines,
 )
 from gitops_rollout.cli.printing.rollouts import show_all_problems
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.pipeline_groups import group_places
-from gitops_rollout.report.reasons import Health
-from gitops_rollout.report.status_formatter import StatusFormatter
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.pipeline_groups import group_places
+from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
@@ -31,7 +32,6 @@ from gitops_rollout.cluster.apply.single_object import (
 )
 from gitops_rollout.cluster.observe.fields.drift import is_equivalent
 from gitops_rollout.cluster.observe.fields.managers import managers_of
-from gitops_rollout.errors import Refused
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.manifests import (
     PublishedManifest,
@@ -39,8 +39,8 @@ from gitops_rollout.output.manifests import (
     read_manifests,
     read_rollout_document,
 )
-from gitops_rollout.revision.workload_objects import is_published_workload
 from gitops_rollout.source.restriction import Restriction
+from gitops_rollout.workloads.revisions.workload_objects import is_published_workload
 
 ObjectAction = Callable[
     [Applier, PublishedManifest, messages.MessageSubject, ApplyContext], PreparedApply | Problem

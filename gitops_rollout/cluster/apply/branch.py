@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.apply.folder import OutputFolder, apply_folder
@@ -23,12 +24,11 @@ from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.prune import prune_folder
 from gitops_rollout.cluster.apply.restriction import UNRESTRICTED
 from gitops_rollout.cluster.apply.results import ApplyResult
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.manifests import manifest_folders, read_rollout_document
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
-from gitops_rollout.ports import Repository
 from gitops_rollout.source.restriction import Restriction
 
 

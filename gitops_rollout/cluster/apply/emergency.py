@@ -17,7 +17,7 @@ from gitops_rollout.cluster.apply.single_object import PreparedApply, apply_obje
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import name_of
-from gitops_rollout.rollout.state.emergency_stop import MARK
+from gitops_rollout.planner.state.emergency_stop import MARK
 
 
 def apply_stop(

@@ -24,11 +24,11 @@ from gitops_rollout.cluster.observe.fields.drift import (
 )
 from gitops_rollout.cluster.observe.fields.managers import Path, managers_of, value_at
 from gitops_rollout.cluster.observe.fields.scaled_counts import ChangedCount, changed_counts
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest, map_components
-from gitops_rollout.kinds.dynamograph.planner import find_planners
-from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
 from gitops_rollout.output.object_names import change_number_of
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest, map_components
+from gitops_rollout.workloads.dynamograph.planner import find_planners
+from gitops_rollout.workloads.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
 
 Conflict = tuple[str, str]
 """A field and its manager."""

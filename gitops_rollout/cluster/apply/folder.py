@@ -9,6 +9,8 @@ deletes them later.
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
@@ -32,14 +34,12 @@ from gitops_rollout.cluster.apply.single_object import (
     dry_run_object,
     pending_item,
 )
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.manifests import PublishedManifest, read_manifests, read_rollout_document
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.rollout.state.emergency_stop import EmergencyStop
+from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.source.restriction import Restriction
+from gitops_rollout.workloads.registry import workload_ref
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,9 +10,9 @@ from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.cluster.apply.field_conflicts import Conflict
 from gitops_rollout.cluster.apply.ownership import owner_of
 from gitops_rollout.cluster.observe.fields.drift import is_controller
-from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.render.traffic import ADDRESS_PREFIX
+from gitops_rollout.workloads.registry import KINDS
 
 
 def is_controllers_address(manifest: PublishedManifest, live: Object) -> bool:

@@ -26,7 +26,7 @@ from gitops_rollout.cluster.apply.inventory import (
     is_foreign_manager,
 )
 from gitops_rollout.output.object_names import ObjectName, change_number_of
-from gitops_rollout.revision.record import LABEL_DOMAIN
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 OWNER = f"{LABEL_DOMAIN}/owner"
 """The key for the owner's id: an annotation on applied objects, and a label on inventory records."""

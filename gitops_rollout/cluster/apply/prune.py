@@ -11,6 +11,8 @@ cluster missed the first, this module applies it before deleting.
 
 from dataclasses import replace
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.cluster.apply import messages
 from gitops_rollout.cluster.apply.folder import FolderResult, OutputFolder
@@ -21,13 +23,11 @@ from gitops_rollout.cluster.apply.prune_rules import PruneDecision, decide_prune
 from gitops_rollout.cluster.apply.restriction import restriction_violation
 from gitops_rollout.cluster.apply.results import Refusal
 from gitops_rollout.cluster.apply.single_object import PreparedApply, apply_object, dry_run_object
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.listing import read_inventory
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
-from gitops_rollout.ports import Repository
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
 
 _REASONS_TO_STAY = {
     PruneDecision.PROTECTED: "it still has prune protection, so its removal looks like an accident",

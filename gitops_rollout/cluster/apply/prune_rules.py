@@ -17,7 +17,7 @@ from enum import Enum
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.cluster.apply.inventory import InventoryItem, has_our_field_manager
 from gitops_rollout.cluster.apply.ownership import ANONYMOUS, Claim, owner_of
-from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, is_protected
+from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, is_protected
 
 
 class PruneDecision(Enum):

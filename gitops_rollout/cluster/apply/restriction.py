@@ -4,15 +4,15 @@ The source is checked against the same restriction, but files can also be commit
 branch.
 """
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE_GROUP
 from gitops_rollout.cluster.apply.inventory import InventoryItem, InventoryRecord
 from gitops_rollout.cluster.apply.port import Applier
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.source.restriction import Restriction
-from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
-from gitops_rollout.traffic.pools import INFERENCE_GROUP
+from gitops_rollout.workloads.registry import KINDS
+from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.workloads.routes.pools import INFERENCE_GROUP
 
 UNRESTRICTED = Restriction()
 _GENERATED_KINDS = {

@@ -10,9 +10,9 @@ Ray and Kubeflow, and anything with `spec.ttlSecondsAfterFinished`.
 import hashlib
 
 from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.cluster.apply.inventory import content_of
 from gitops_rollout.output.object_names import name_of
-from gitops_rollout.semantics.canonical import canonical_bytes
 
 _KINDS = {
     "batch": {"Job"},

@@ -10,6 +10,7 @@ The change number of a workload's manifests keeps an older one from being applie
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.apply import messages
@@ -36,15 +37,14 @@ from gitops_rollout.cluster.apply.run_to_completion import run_digest
 from gitops_rollout.cluster.observe.fields.drift import differences, is_equivalent
 from gitops_rollout.cluster.observe.fields.managers import format_path
 from gitops_rollout.cluster.observe.fields.scaled_counts import with_counts, with_live_counts
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
-from gitops_rollout.kinds.rendering.prune_protection import remove_prune_protection, with_annotations
 from gitops_rollout.output.manifests import PublishedManifest
 from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.passthrough.attachments.extension import restore_policy
-from gitops_rollout.revision.workload_objects import is_published_workload
-from gitops_rollout.rollout.state.emergency_stop import EmergencyStop, read_mark
+from gitops_rollout.planner.state.emergency_stop import EmergencyStop, read_mark
 from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY, CREATE_ONLY
+from gitops_rollout.source.passthrough.attachments.extension import restore_policy
+from gitops_rollout.workloads.autoscalers.targets import restore_source_spec
+from gitops_rollout.workloads.rendering.prune_protection import remove_prune_protection, with_annotations
+from gitops_rollout.workloads.revisions.workload_objects import is_published_workload
 
 MAX_APPLY_ATTEMPTS = 4
 _REPLICAS = ("spec", "replicas")

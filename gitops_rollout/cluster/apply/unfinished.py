@@ -7,6 +7,7 @@ dry run could report a refusal that will never happen.
 from collections.abc import Callable, Iterator
 from contextlib import closing
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.apply.branch import DriftCheck
@@ -16,10 +17,9 @@ from gitops_rollout.cluster.apply.inventory_reader import read_inventory
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.apply.single_object import dry_run_object
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
+from gitops_rollout.infra.ports import Repository
 from gitops_rollout.output.listing import read_output
 from gitops_rollout.output.manifests import manifest_folders, read_manifests, read_rollout_document
-from gitops_rollout.ports import Repository
 from gitops_rollout.source.restriction import Restriction
 
 

@@ -17,7 +17,9 @@ from kubernetes.dynamic.exceptions import (
     NotFoundError,
 )
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.apply.inventory import (
     MANAGER,
@@ -37,9 +39,7 @@ from gitops_rollout.cluster.apply.inventory_config_maps import (
 from gitops_rollout.cluster.apply.ownership import OWNER, Owner
 from gitops_rollout.cluster.apply.results import Refusal
 from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors, path_segment
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.semantics.canonical import canonical_bytes
 
 _METADATA_ONLY = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 _MAX_PATCH_ATTEMPTS = 5

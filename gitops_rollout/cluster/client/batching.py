@@ -8,11 +8,11 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
+from gitops_rollout.api.errors import NotReadable, NotServed
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
-from gitops_rollout.errors import NotReadable, NotServed
-from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
-from gitops_rollout.ports import Admission, Cluster
+from gitops_rollout.infra.ports import Admission, Cluster
+from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL, with_derived_labels
 
 MAX_SINGLE_REQUESTS = 20
 """How many requests for one kind are sent individually before the whole kind is listed."""

@@ -35,10 +35,10 @@ from kubernetes.dynamic.exceptions import (
 from urllib3 import HTTPHeaderDict
 from urllib3.exceptions import HTTPError
 
+from gitops_rollout.api.errors import BadSettings, ClusterUnavailable, NotPermitted, NotServed
 from gitops_rollout.api.settings.settings import ClusterSettings
-from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotPermitted, NotServed
-from gitops_rollout.net.retry_after import Pauses, parse_retry_after
-from gitops_rollout.net.tls import accept_private_authorities
+from gitops_rollout.infra.net.retry_after import Pauses, parse_retry_after
+from gitops_rollout.infra.net.tls import accept_private_authorities
 
 PAUSES = Pauses()
 """Retry-After pauses. All connections of the process share them, because each pass opens new connections."""

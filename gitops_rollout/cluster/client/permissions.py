@@ -9,11 +9,11 @@ from datetime import datetime
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 
+from gitops_rollout.api.errors import NotServed
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
-from gitops_rollout.errors import NotServed
 
 _REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 

@@ -19,19 +19,19 @@ from urllib.parse import quote, urlencode
 from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError, ServiceUnavailableError
 from pydantic import TypeAdapter
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.apply.inventory import MANAGER
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors, path_segment
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
-from gitops_rollout.kinds.values import without
+from gitops_rollout.infra.cache.files import CacheFile
 from gitops_rollout.output.object_names import name_of
-from gitops_rollout.passthrough.attachments.live_kinds import CRD, outline_crd
-from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.source.passthrough.attachments.live_kinds import CRD, outline_crd
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
+from gitops_rollout.workloads.values import without
 
 PAGE_SIZE = 500
 """The page size of list requests."""

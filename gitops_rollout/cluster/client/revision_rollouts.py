@@ -11,14 +11,14 @@ from typing import Any
 
 from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.inventory_config_maps import PIPELINE, status_annotations
 from gitops_rollout.cluster.apply.ownership import Owner
 from gitops_rollout.cluster.client.connection import Connection, api_errors
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.rollout.state.rollout_file import API_VERSION
+from gitops_rollout.planner.state.rollout_file import API_VERSION
 
 _KIND = "RevisionRollout"
 _REFUSALS = {

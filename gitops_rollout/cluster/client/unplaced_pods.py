@@ -3,7 +3,7 @@
 from typing import Protocol, runtime_checkable
 
 from gitops_rollout.api.json_values import Object, at
-from gitops_rollout.ports import Cluster
+from gitops_rollout.infra.ports import Cluster
 
 
 @runtime_checkable

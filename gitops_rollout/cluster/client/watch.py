@@ -14,11 +14,11 @@ from zlib import crc32
 
 from urllib3.exceptions import ReadTimeoutError
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
 from gitops_rollout.cluster.client.reader import trim_pod
-from gitops_rollout.errors import ClusterUnavailable
 
 SILENCE_TIMEOUT_SECONDS = 90
 """Seconds without an event or bookmark after which the connection counts as dead."""

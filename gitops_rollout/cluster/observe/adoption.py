@@ -15,10 +15,10 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.cluster.observe.fields.managers import managers_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.revision.legacy import LegacyRevision, read_legacy_revision
-from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload
+from gitops_rollout.planner.state.inputs import Desired, LiveWorkload
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.legacy import LegacyRevision, read_legacy_revision
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 
 def inspect_running_workload(

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterable
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
-from gitops_rollout.passthrough.attachments.findings import LivePolicies
-from gitops_rollout.passthrough.attachments.live_kinds import CRD, LiveKind, find_attaching_kinds
-from gitops_rollout.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.source.passthrough.attachments.findings import LivePolicies
+from gitops_rollout.source.passthrough.attachments.live_kinds import CRD, LiveKind, find_attaching_kinds
+from gitops_rollout.source.passthrough.reference_index import ReferenceIndex
 
 _ROUTES = LiveKind("gateway.networking.k8s.io/v1", "HTTPRoute", "httproutes", is_policy=False)
 """A route can delegate to another one, which then inherits its policies."""

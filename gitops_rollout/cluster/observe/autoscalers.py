@@ -14,18 +14,18 @@ from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.kinds.autoscalers import targets
-from gitops_rollout.kinds.autoscalers.targets import ADAPTER, HPA, SOURCE_SPEC, Target, scale_target_name
-from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.render.pins import pin_items
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.phases.source_spec.replica_ownership import counts_to_release
-from gitops_rollout.rollout.state.autoscaling import LiveScale
-from gitops_rollout.rollout.state.facts import LIVE, OWNED, Answer, Fact, FactType, Finding, Observation
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies import autoscaling, graphs
-from gitops_rollout.traffic.pools import owner_labels
+from gitops_rollout.planner.phases.source_spec.replica_ownership import counts_to_release
+from gitops_rollout.planner.state.autoscaling import LiveScale
+from gitops_rollout.planner.state.facts import LIVE, OWNED, Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies import autoscaling, graphs
+from gitops_rollout.workloads.autoscalers import targets
+from gitops_rollout.workloads.autoscalers.targets import ADAPTER, HPA, SOURCE_SPEC, Target, scale_target_name
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.pools import owner_labels
 
 _SKIPS_SCALING = "httpscaledobject.keda.sh/skip-scaledobject-creation"
 _NOT_FROM_OUTPUT = (

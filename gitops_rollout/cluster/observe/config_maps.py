@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
-from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload
+from gitops_rollout.planner.state.inputs import Desired, LiveWorkload
+from gitops_rollout.workloads.changes.references import find_config_maps
 
 
 def add_live_config_maps(

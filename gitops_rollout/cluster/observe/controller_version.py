@@ -9,13 +9,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.infra.cache.files import CacheFile
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import kind_named
 
 _Stored = dict[str, tuple[Kthena, ...]]
 

@@ -48,41 +48,35 @@ from gitops_rollout.cluster.observe.replicas.stable_history import (
     check_stable_restorable,
     revision_needed_next,
 )
+from gitops_rollout.cluster.observe.routing.drain_timer import check_drain_time
+from gitops_rollout.cluster.observe.routing.kthena_router import (
+    RouterView,
+    check_model_route_accepted,
+    check_model_route_uncontested,
+    check_pools_served,
+)
+from gitops_rollout.cluster.observe.routing.live_traffic import (
+    combine_live_traffic,
+    last_spec_write,
+)
+from gitops_rollout.cluster.observe.routing.route_acceptance import (
+    NamespacedName,
+    check_route_accepted,
+    is_kthena_router,
+)
+from gitops_rollout.cluster.observe.routing.route_conflicts import check_route_uncontested
+from gitops_rollout.cluster.observe.routing.service_selectors import LiveServices
 from gitops_rollout.cluster.observe.sync_status import (
     is_unapplied,
     sync_status_of,
     unpruned_statuses,
     worst_sync_status,
 )
-from gitops_rollout.cluster.observe.traffic.drain_timer import check_drain_time
-from gitops_rollout.cluster.observe.traffic.kthena_router import (
-    RouterView,
-    check_model_route_accepted,
-    check_model_route_uncontested,
-    check_pools_served,
-)
-from gitops_rollout.cluster.observe.traffic.live_traffic import (
-    combine_live_traffic,
-    last_spec_write,
-)
-from gitops_rollout.cluster.observe.traffic.route_acceptance import (
-    NamespacedName,
-    check_route_accepted,
-    is_kthena_router,
-)
-from gitops_rollout.cluster.observe.traffic.route_conflicts import check_route_uncontested
-from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
-from gitops_rollout.kinds.observation.observer import DesiredReplicas
-from gitops_rollout.kinds.observation.owner_label import HASH_LABEL, OWNER_LABEL
-from gitops_rollout.kinds.observation.ports import PodPorts
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import workload_stem
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.phases.source_spec import replica_ownership
-from gitops_rollout.rollout.state.clocks import traffic_changed
-from gitops_rollout.rollout.state.emergency_stop import read_marks
-from gitops_rollout.rollout.state.facts import (
+from gitops_rollout.planner.abort.shutdown_order import stopped_senders
+from gitops_rollout.planner.phases.source_spec import replica_ownership
+from gitops_rollout.planner.state.clocks import traffic_changed
+from gitops_rollout.planner.state.emergency_stop import read_marks
+from gitops_rollout.planner.state.facts import (
     ACCEPTED,
     LIVE,
     OWNED,
@@ -98,17 +92,23 @@ from gitops_rollout.rollout.state.facts import (
     PodHealth,
     PodState,
 )
-from gitops_rollout.rollout.state.gate import targets_former_stable
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.router_state import manages_routers
-from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.route_kinds import route_of
-from gitops_rollout.rollout.traffic.shutdown_order import stopped_senders
-from gitops_rollout.timeline.rows import ReplicaCount
+from gitops_rollout.planner.state.gate import targets_former_stable
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.router_state import manages_routers
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.planner.timeline.rows import ReplicaCount
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.workloads.observation.observer import DesiredReplicas
+from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL
+from gitops_rollout.workloads.observation.ports import PodPorts
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.validation.names import workload_stem
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"
 

@@ -17,10 +17,10 @@ from typing import Any
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import CacheFile
 from gitops_rollout.cluster.observe.replicas.pod_causes import container_message
 from gitops_rollout.cluster.observe.replicas.pod_health import find_failed_container, has_failed
-from gitops_rollout.rollout.state.facts import ContainerOutput
+from gitops_rollout.infra.cache.files import CacheFile
+from gitops_rollout.planner.state.facts import ContainerOutput
 
 LogReader = Callable[[Object, str, bool], str]
 """Returns the end of the log of a pod's container, or of its previous run; "" if it cannot be read."""

@@ -15,6 +15,8 @@ from datetime import datetime
 from functools import cache, cached_property, partial
 from typing import Literal
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
+from gitops_rollout.api.errors import ClusterUnavailable, NotPermitted, NotReadable, NotServed
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
@@ -41,40 +43,38 @@ from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.pod_health import has_failed
 from gitops_rollout.cluster.observe.replicas.stable_history import CONTROLLER_REVISION, revision_needed_next
 from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startup_seconds
-from gitops_rollout.cluster.observe.senders import SenderReader
-from gitops_rollout.cluster.observe.traffic import kthena_router
-from gitops_rollout.cluster.observe.traffic.backends import BackendChecker
-from gitops_rollout.cluster.observe.traffic.route_acceptance import (
+from gitops_rollout.cluster.observe.routing import kthena_router
+from gitops_rollout.cluster.observe.routing.backends import BackendChecker
+from gitops_rollout.cluster.observe.routing.route_acceptance import (
     NamespacedName,
     is_kthena_router,
     route_parents,
 )
-from gitops_rollout.cluster.observe.traffic.router_acknowledgements import RouterReplies
-from gitops_rollout.cluster.observe.traffic.service_selectors import LiveServices
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.errors import ClusterUnavailable, NotPermitted, NotReadable, NotServed
-from gitops_rollout.kinds.observation.owner_label import (
+from gitops_rollout.cluster.observe.routing.router_acknowledgements import RouterReplies
+from gitops_rollout.cluster.observe.routing.service_selectors import LiveServices
+from gitops_rollout.cluster.observe.senders import SenderReader
+from gitops_rollout.infra.ports import Cluster
+from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
+from gitops_rollout.output.object_names import change_number_of
+from gitops_rollout.output.workload_folder import WorkloadLocation
+from gitops_rollout.planner.phases.observation.start_errors import REPORT_AFTER
+from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Finding, Observation
+from gitops_rollout.planner.state.inputs import Desired, LiveWorkload, PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.planner.traffic.selected_revisions import list_route_services
+from gitops_rollout.workloads.observation.owner_label import (
     OWNER_LABEL,
     server_side_selector,
     with_derived_labels,
 )
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import workload_stem
-from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
-from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Cluster
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.phases.observation.start_errors import REPORT_AFTER
-from gitops_rollout.rollout.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Finding, Observation
-from gitops_rollout.rollout.state.inputs import Desired, LiveWorkload, PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.selected_revisions import list_route_services
-from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
-from gitops_rollout.traffic.gateway_api.schema.httproute import backend_refs
-from gitops_rollout.traffic.kthena.objects import RouterObjects
-from gitops_rollout.traffic.pools import INFERENCE_GROUP, owner_labels
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.workloads.routes.gateway_api.schema.httproute import backend_refs
+from gitops_rollout.workloads.routes.kthena.objects import RouterObjects
+from gitops_rollout.workloads.routes.pools import INFERENCE_GROUP, owner_labels
+from gitops_rollout.workloads.validation.names import workload_stem
 
 TRAFFIC_KINDS = ((f"{GATEWAY_GROUP}/v1", ROUTE), (f"{INFERENCE_GROUP}/v1", POOL), ("v1", "Service"))
 """The API versions and kinds of the objects that route traffic to a workload."""

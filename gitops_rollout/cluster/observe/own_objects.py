@@ -6,18 +6,18 @@ A Parallel rollout gives the workload's object another name, so the name in the 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.managers import Path, appliers_of
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.rendering.metadata import OUR_PREFIX
-from gitops_rollout.kinds.validation.names import SHORTEST_REVISION_NAME, revision_object_name
 from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.revision.identity import revision_digest
-from gitops_rollout.traffic.pools import owner_labels
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.rendering.metadata import OUR_PREFIX
+from gitops_rollout.workloads.revisions.identity import revision_digest
+from gitops_rollout.workloads.routes.pools import owner_labels
+from gitops_rollout.workloads.validation.names import SHORTEST_REVISION_NAME, revision_object_name
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,14 +9,14 @@ from gitops_rollout.cluster.observe.fields.replica_ownership import find_count_o
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live
 from gitops_rollout.cluster.observe.sync_status import is_unapplied
-from gitops_rollout.kinds.autoscalers.targets import API_VERSIONS, HPA, scale_target_name
-from gitops_rollout.kinds.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.output.render.pins import pin_items
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.state.facts import LIVE, Answer, Fact, FactType, Finding, Observation
-from gitops_rollout.rollout.state.model import RolloutFile, State
-from gitops_rollout.rollout.state.planned_counts import LiveCount
-from gitops_rollout.traffic.pools import owner_labels
+from gitops_rollout.planner.state.facts import LIVE, Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.planner.state.model import RolloutFile, State
+from gitops_rollout.planner.state.planned_counts import LiveCount
+from gitops_rollout.workloads.autoscalers.targets import API_VERSIONS, HPA, scale_target_name
+from gitops_rollout.workloads.protocol import DEFAULT_REPLICAS, Kind
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.pools import owner_labels
 
 
 def add_planned_counts(

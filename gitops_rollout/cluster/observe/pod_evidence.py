@@ -10,8 +10,8 @@ from gitops_rollout.cluster.observe.read_results import Listed
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.pod_causes import one_line
 from gitops_rollout.cluster.observe.replicas.pod_health import PodEvidence, has_failed
-from gitops_rollout.rollout.state.facts import ContainerOutput
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.facts import ContainerOutput
+from gitops_rollout.planner.state.timestamps import format_timestamp
 
 
 def gather_evidence(

@@ -10,11 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Protocol
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotPermitted
 from gitops_rollout.api.json_values import Json, Object, at, text
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.errors import ClusterUnavailable, NotPermitted
-from gitops_rollout.kinds.observation.observer import WorkloadObserver
+from gitops_rollout.workloads.observation.observer import WorkloadObserver
 
 _PARALLEL_PROBES = 16
 """Probes run in parallel, so hanging pods cost the pass only one timeout per this many pods."""

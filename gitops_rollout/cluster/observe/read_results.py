@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.planner.state.facts import Answer, Finding
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
-from gitops_rollout.passthrough.ways_in import SenderIndex
+from gitops_rollout.source.passthrough.ways_in import SenderIndex
 
 _SENDERS_ANYWHERE = (
     ("gateway.networking.k8s.io/v1", "HTTPRoute"),

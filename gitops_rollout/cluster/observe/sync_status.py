@@ -13,10 +13,10 @@ from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.fields.managers import format_path, managers_of, value_at
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.kinds.rendering.prune_protection import PRUNE_PROTECTION
 from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.workloads.rendering.prune_protection import PRUNE_PROTECTION
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,9 +20,9 @@ from gitops_rollout.cluster.sync_tools.owners import (
     windows_of,
 )
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION, KUSTOMIZATION, SyncTools, is_automated
-from gitops_rollout.kinds.deployment.restarts import RESTARTED_AT, is_in_manifest
 from gitops_rollout.output.object_names import ObjectName
 from gitops_rollout.source.retired_owners import SKIP_RECONCILE
+from gitops_rollout.workloads.deployment.restarts import RESTARTED_AT, is_in_manifest
 
 Edit = Callable[[Object], Object]
 _SYNC_OPTIONS = "argocd.argoproj.io/sync-options"

@@ -27,11 +27,11 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     conditions_of,
     parse_resource,
 )
-from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
-from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, remove_prune_protection
 from gitops_rollout.output.object_names import ObjectName, change_number_of
 from gitops_rollout.output.render.services_folder import MOVED
 from gitops_rollout.source.retired_owners import SKIP_RECONCILE
+from gitops_rollout.workloads.autoscalers.targets import restore_source_spec
+from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, remove_prune_protection
 
 _RENDERED = ("source", "sources", "values", "valuesFrom")
 

@@ -17,6 +17,7 @@ from typing import Protocol
 
 import yaml
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable, NotServed, Refused
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
@@ -40,9 +41,8 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     parse_resource,
     read_sync_tools,
 )
-from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed, Refused
+from gitops_rollout.infra.ports import Cluster
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.ports import Cluster
 
 _MAX_ROUNDS = 30
 _PATIENT_ROUNDS = 8

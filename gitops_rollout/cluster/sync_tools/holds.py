@@ -4,21 +4,21 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotServed
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OldOwner, OwnerState, unrelated_objects
 from gitops_rollout.cluster.sync_tools.syncers import APPLICATION_SET, HELM_RELEASE, KUSTOMIZATION, SyncTools
-from gitops_rollout.errors import ClusterUnavailable, NotServed
-from gitops_rollout.kinds.registry import KINDS
+from gitops_rollout.infra.ports import Cluster
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.passthrough.sync_review import SyncHold, SyncReview, Transfer, key_of_workload
-from gitops_rollout.ports import Cluster
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.reference_index import key_of
+from gitops_rollout.source.passthrough.sync_review import SyncHold, SyncReview, Transfer, key_of_workload
 from gitops_rollout.source.sync_folders import list_synced_folders
 from gitops_rollout.source.sync_overlays import find_overlays
+from gitops_rollout.workloads.registry import KINDS
 
 EVENT_VERSIONS = {
     "Alert": ("notification.toolkit.fluxcd.io/v1", "notification.toolkit.fluxcd.io/v1beta3"),

@@ -16,8 +16,8 @@ from gitops_rollout.cluster.observe.fields.managers import Path, format_path
 from gitops_rollout.cluster.sync_tools.edits import HELM_MANAGERS, SYNC_MANAGERS
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OldOwner, OwnerState
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.passthrough.sync_review import SyncHold
+from gitops_rollout.source.passthrough.reference_index import key_of
+from gitops_rollout.source.passthrough.sync_review import SyncHold
 
 _BOOKKEEPING = (
     *("meta.helm.sh/", "helm.sh/", "helm.toolkit.fluxcd.io/", "kustomize.toolkit.fluxcd.io/"),

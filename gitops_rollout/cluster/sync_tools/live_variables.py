@@ -8,17 +8,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.budget import TooLarge
+from gitops_rollout.api.semantics.flux_variables import Variables, has_expressions, is_exempt
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.text.masking import MASK
 from gitops_rollout.cluster.sync_tools.hand_over import Survey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.passthrough.post_build import merge_post_builds
-from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.ports import Cluster
-from gitops_rollout.semantics.budget import TooLarge
-from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt
+from gitops_rollout.infra.ports import Cluster
+from gitops_rollout.source.passthrough.post_build import merge_post_builds
+from gitops_rollout.source.passthrough.reference_index import key_of
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     HELM_RELEASE,
     KUSTOMIZATION,
 )
-from gitops_rollout.passthrough.sync_review import SyncHold, list_carried
+from gitops_rollout.source.passthrough.sync_review import SyncHold, list_carried
 
 _TAKE = "gitops-rollout adopt --take"
 _STATES = {

@@ -26,7 +26,7 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     tool_object,
 )
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.passthrough.sync_review import SyncHold
+from gitops_rollout.source.passthrough.sync_review import SyncHold
 from gitops_rollout.source.retired_owners import SKIP_RECONCILE
 
 MANAGER = "gitops-rollout-adopt"

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
-from gitops_rollout.kinds.values import read_count
+from gitops_rollout.workloads.values import read_count
 
 _FIRST_SECONDS = 2
 _FACTOR = 3

@@ -2,9 +2,9 @@
 
 from contextlib import closing
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools, read_sync_tools
-from gitops_rollout.errors import RolloutError
 
 
 def find_sync_tools(observer: ClusterObserver) -> SyncTools:

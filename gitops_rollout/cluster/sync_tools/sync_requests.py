@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from threading import Thread
 from typing import Protocol
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.rbac import Permission
 from gitops_rollout.api.settings.settings import OutputSettings
@@ -24,7 +25,6 @@ from gitops_rollout.cluster.sync_tools.syncers import (
     OutputSyncers,
     SyncTools,
 )
-from gitops_rollout.errors import RolloutError
 from gitops_rollout.output.object_names import ObjectName, name_of
 
 log = logging.getLogger("gitops_rollout")

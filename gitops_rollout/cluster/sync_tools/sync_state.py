@@ -4,12 +4,12 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from gitops_rollout.cluster.sync_tools.syncers import OutputSyncers
-from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import SyncState
-from gitops_rollout.rollout.state.inputs import PlanInput
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.planner.state.clocks import last_progress
+from gitops_rollout.planner.state.facts import SyncState
+from gitops_rollout.planner.state.inputs import PlanInput
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.planner.traffic.route_kinds import route_of
 
 
 def add_sync_state(inputs: PlanInput, state: State, read_syncers: Callable[[], OutputSyncers]) -> PlanInput:

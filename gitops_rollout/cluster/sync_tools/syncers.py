@@ -6,19 +6,19 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from functools import cached_property
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable, NotServed
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.locations import repository_id
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
-from gitops_rollout.errors import ClusterUnavailable, NotReadable, NotServed
+from gitops_rollout.infra.ports import Cluster
 from gitops_rollout.output.manifests import WORKLOAD_SUBFOLDERS
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.flux import FLUX_FOLDER
 from gitops_rollout.output.render.root import CLUSTER, OTHERS
 from gitops_rollout.output.render.services_folder import SERVICES
-from gitops_rollout.ports import Cluster
-from gitops_rollout.rollout.state.facts import SyncState
-from gitops_rollout.rollout.state.followed_service import FollowedService
+from gitops_rollout.planner.state.facts import SyncState
+from gitops_rollout.planner.state.followed_service import FollowedService
 from gitops_rollout.source.sync_folders import IN_CLUSTER, target_cluster
 from gitops_rollout.source.sync_overlays import list_sources
 

@@ -7,16 +7,16 @@ permissions, and replies in another comment.
 from dataclasses import dataclass
 from itertools import islice
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.pull_request import Comment, PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import Refused
 from gitops_rollout.forge.commands.comments import Reply, commands_in, read_replies
 from gitops_rollout.forge.commands.syntax import command_line
 from gitops_rollout.forge.commands.trusted_replies import read_conversation
-from gitops_rollout.gates.metadata import gate_of
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.ports import Forge
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import gate_of
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.workloads.registry import workload_ref
 
 _MAX_SEARCHED_REQUESTS = 2000
 """The search for a workload's last gate stops after this many pull requests."""

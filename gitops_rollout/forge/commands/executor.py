@@ -8,27 +8,27 @@ belongs to, unless it names a workload explicitly, so a comment on an old gate c
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.errors import Refused, RolloutError, UnknownWorkload
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import Refused, RolloutError, UnknownWorkload
 from gitops_rollout.forge.commands.comments import MERGED
 from gitops_rollout.forge.commands.scanner import UserAction
 from gitops_rollout.forge.commands.syntax import ParsedCommand, command_line, parse_command
 from gitops_rollout.forge.merge_refusals import MergeWait
 from gitops_rollout.forge.pull_requests.gate_status import GateStatuses
-from gitops_rollout.gates.manual_edits import gate_identity
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.kinds.registry import kind_named, workload_ref
+from gitops_rollout.infra.ports import Forge, Repository
 from gitops_rollout.output.attempts import follow_attempt
+from gitops_rollout.output.gates.manual_edits import gate_identity
+from gitops_rollout.output.gates.metadata import GateBranch
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.report.command_result import command_result
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.report.printed_commands import complete_text
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.reconcile.report.command_result import command_result
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.reconcile.report.printed_commands import complete_text
 from gitops_rollout.source.unversioned_config import CONFIG_UNVERSIONED
+from gitops_rollout.workloads.registry import kind_named, workload_ref
 
 PROMOTE = CommandKind.PROMOTE.value
 

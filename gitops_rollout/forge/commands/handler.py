@@ -10,17 +10,17 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from itertools import groupby, islice
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.pull_request import PullRequest, parse_time
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.comments import CommentCommand, Reply, ReplyResult, format_replies
 from gitops_rollout.forge.commands.executor import PROMOTE, CommandExecutor
 from gitops_rollout.forge.commands.scanner import UserAction
 from gitops_rollout.forge.isolation import FailureIsolation
-from gitops_rollout.gates.manual_edits import gate_identity
-from gitops_rollout.gates.metadata import GateMetadata
-from gitops_rollout.kinds.registry import parse_workload_reference
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.manual_edits import gate_identity
+from gitops_rollout.output.gates.metadata import GateMetadata
+from gitops_rollout.workloads.registry import parse_workload_reference
 
 _STOP_VERBS = ("abort", "decline", "rollback")
 """Verbs that stop a rollout. Replies to them may use the reserved part of the rate limit."""

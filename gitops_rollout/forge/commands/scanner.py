@@ -16,9 +16,9 @@ from gitops_rollout.forge.commands.trusted_replies import read_conversation
 from gitops_rollout.forge.idle_gates import most_recent
 from gitops_rollout.forge.isolation import FailureIsolation, raise_error
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
-from gitops_rollout.gates.metadata import GateBranch, GateMetadata, gate_of
-from gitops_rollout.gates.text.pull_request_body import has_closing_note
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import GateBranch, GateMetadata, gate_of
+from gitops_rollout.output.gates.text.pull_request_body import has_closing_note
 
 _REREAD_SECONDS = 600
 """The most recent gates are read again after this long, because forges do not report edits of reviews."""

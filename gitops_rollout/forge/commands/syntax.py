@@ -7,13 +7,13 @@ import re
 from collections import deque
 from dataclasses import dataclass
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.policy.steps import normalize_step_name
 from gitops_rollout.api.spelling.numbers import match_percentage
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import Refused
-from gitops_rollout.kinds.registry import parse_workload_reference, workload_ref
-from gitops_rollout.rollout.state.check_verdict import single_line
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.check_verdict import single_line
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.workloads.registry import parse_workload_reference, workload_ref
 
 _OPTIONS = {
     CommandKind.ABORT: ("--now", "--force"),

@@ -9,10 +9,10 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
+from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.pull_request import Comment, PullRequest
-from gitops_rollout.errors import ForgeRefused
 from gitops_rollout.forge.commands.comments import has_reply_marker
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 
 _BOT = re.compile(r"\[bot\]$|^(project|group)_\d+_bot")
 """Logins that a permission check would reject although they were the service's: a GitHub App is not a

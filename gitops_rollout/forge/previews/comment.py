@@ -13,17 +13,17 @@ from gitops_rollout.api.pull_request import CommitState
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.diff.objects import Action, ObjectChange, markdown_lines
-from gitops_rollout.diff.unread import is_unread
-from gitops_rollout.diff.workloads import WorkloadComparison
-from gitops_rollout.gates.text.step_phrases import (
+from gitops_rollout.output.gates.text.step_phrases import (
     describe_surge,
     format_pods_and_gpus,
     restarting_components,
     sum_pods_and_gpus,
 )
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.diff_text import impact_lines, problem_item
+from gitops_rollout.preview.diff.objects import Action, ObjectChange, markdown_lines
+from gitops_rollout.preview.diff.unread import is_unread
+from gitops_rollout.preview.diff.workloads import WorkloadComparison
+from gitops_rollout.workloads.registry import workload_ref
 
 MAX_COMMENT_CHARS = 50_000
 """Comments are truncated to this length, which every forge accepts."""

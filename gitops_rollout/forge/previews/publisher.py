@@ -14,29 +14,20 @@ from contextlib import suppress
 from dataclasses import astuple, dataclass, field, replace
 from pathlib import Path
 
-from gitops_rollout.api.impact import Verdict
-from gitops_rollout.api.policy.weakening import find_weakenings
-from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.pull_request import PullRequest, PullRequestState
-from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.files import CacheFile
-from gitops_rollout.diff.objects import compare_objects, note_versioned
-from gitops_rollout.diff.workloads import (
-    Side,
-    added_problems,
-    compare_workloads,
-    new_policy_problems,
-    source_warnings,
-)
-from gitops_rollout.documents.line_numbers import line_of
-from gitops_rollout.errors import (
+from gitops_rollout.api.documents.line_numbers import line_of
+from gitops_rollout.api.errors import (
     CloneDamaged,
     ForgeChanged,
     ForgeRefused,
     ForgeUnavailable,
     RemoteUnavailable,
 )
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.policy.weakening import find_weakenings
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.pull_request import PullRequest, PullRequestState
+from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.forge.previews.comment import (
     AbandonedRollout,
     LocatedProblem,
@@ -45,15 +36,24 @@ from gitops_rollout.forge.previews.comment import (
     render_preview_comment,
 )
 from gitops_rollout.forge.previews.simulation import simulate_rollout
-from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.infra.cache.files import CacheFile
+from gitops_rollout.infra.ports import Forge, Repository, SourceRepository
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Forge, Repository, SourceRepository
+from gitops_rollout.planner.state.gate import rollout_steps
+from gitops_rollout.preview.diff.objects import compare_objects, note_versioned
+from gitops_rollout.preview.diff.workloads import (
+    Side,
+    added_problems,
+    compare_workloads,
+    new_policy_problems,
+    source_warnings,
+)
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.gate import rollout_steps
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.reader import Build
+from gitops_rollout.workloads.protocol import Kind
 
 _MAX_PREVIEWS_PER_PASS = 20
 """The remaining pull requests are previewed after later passes."""

@@ -7,18 +7,18 @@ contacted.
 from collections.abc import Sequence
 
 from gitops_rollout.api.controllers import LATEST_KTHENA
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.diff.workloads import Side, WorkloadComparison
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.forge.previews.comment import SimulatedRollout
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.kinds.registry import UpstreamSettings
-from gitops_rollout.rollout.state.inputs import Desired, Presence
-from gitops_rollout.simulate.engine import NO_FAULTS
-from gitops_rollout.simulate.run import SimulationResult, run_simulation
-from gitops_rollout.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource, SourceState
-from gitops_rollout.timeline.rows import Timeline
+from gitops_rollout.planner.state.inputs import Desired, Presence
+from gitops_rollout.planner.timeline.rows import Timeline
+from gitops_rollout.preview.diff.workloads import Side, WorkloadComparison
+from gitops_rollout.preview.simulate.engine import NO_FAULTS
+from gitops_rollout.preview.simulate.run import SimulationResult, run_simulation
+from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource, SourceState
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
+from gitops_rollout.workloads.registry import UpstreamSettings
 
 # Mermaid's default first colour is barely visible on white.
 _COLOURS = """%%{init: {"themeVariables": {"xyChart": {"plotColorPalette": "#8c959f, #1f883d"}}}}%%"""

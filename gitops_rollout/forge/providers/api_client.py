@@ -19,8 +19,7 @@ from urllib.parse import urlencode
 
 from requests import Session
 
-from gitops_rollout.api.json_values import Json, at, mapping, parse_natural, text
-from gitops_rollout.errors import (
+from gitops_rollout.api.errors import (
     CredentialsRefused,
     ForgeChanged,
     ForgeForbidden,
@@ -28,8 +27,9 @@ from gitops_rollout.errors import (
     ForgeUnavailable,
     RemoteUnavailable,
 )
+from gitops_rollout.api.json_values import Json, at, mapping, parse_natural, text
 from gitops_rollout.forge.providers.rate_limit import ForgeAccount, ForgeResponse
-from gitops_rollout.net.http import (
+from gitops_rollout.infra.net.http import (
     HttpRequest,
     HttpResponse,
     Unanswered,
@@ -37,8 +37,8 @@ from gitops_rollout.net.http import (
     sanitize_server_text,
     send_request,
 )
-from gitops_rollout.net.retry_after import parse_retry_after
-from gitops_rollout.net.secrets import Token
+from gitops_rollout.infra.net.retry_after import parse_retry_after
+from gitops_rollout.infra.net.secrets import Token
 
 PAGE_SIZE = 50
 _MINUTE = 60.0

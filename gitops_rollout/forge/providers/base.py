@@ -10,9 +10,9 @@ from datetime import datetime
 from functools import cached_property
 from urllib.parse import quote
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.pull_request import Comment, PullRequest, PullRequestContent, PullRequestState
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi
 from gitops_rollout.forge.providers.issue_comments import int_field, post_comment, user_login
 from gitops_rollout.forge.providers.open_requests import OpenRequests

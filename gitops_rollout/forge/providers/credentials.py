@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import Credentials, GitHubApp
 from gitops_rollout.api.settings.settings import Secret as SecretReference
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.git.remote import HttpCredentials, Remote, SshCredentials
-from gitops_rollout.net.secrets import SecretReader, Token
+from gitops_rollout.infra.git.remote import HttpCredentials, Remote, SshCredentials
+from gitops_rollout.infra.net.secrets import SecretReader, Token
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from gitops_rollout.forge.providers import gitea, github, gitlab
 from gitops_rollout.forge.providers.api_client import AuthHeaders, ForgeApi
 from gitops_rollout.forge.providers.credentials import HostedRepository, token_from_settings
 from gitops_rollout.forge.providers.rate_limit import ForgeAccount
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 
 _PROVIDERS: Mapping[ForgeKind, tuple[Callable[..., Forge], AuthHeaders, str]] = {
     ForgeKind.GITEA: (gitea.Gitea, gitea.auth_headers, "limit"),

@@ -13,6 +13,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from urllib.parse import quote
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.pull_request import (
     BranchRules,
@@ -26,7 +27,6 @@ from gitops_rollout.api.pull_request import (
     ReviewApproval,
     parse_time,
 )
-from gitops_rollout.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.forge.merge_refusals import MergeWait, StillChecking
 from gitops_rollout.forge.providers import issue_comments, permissions
 from gitops_rollout.forge.providers.api_client import PAGE_SIZE, ForgeApi, Query

@@ -16,6 +16,7 @@ from datetime import datetime
 from functools import cached_property
 from urllib.parse import quote, urlsplit
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.pull_request import (
     BranchRules,
@@ -30,7 +31,6 @@ from gitops_rollout.api.pull_request import (
     ReviewApproval,
     parse_time,
 )
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.merge_refusals import InQueue, JoinedQueue, MergeWait, StillChecking
 from gitops_rollout.forge.providers import github_graphql as queries
 from gitops_rollout.forge.providers import issue_comments, permissions

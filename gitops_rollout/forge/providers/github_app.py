@@ -13,8 +13,8 @@ from functools import cache
 from pathlib import Path
 from threading import Lock
 
+from gitops_rollout.api.errors import CredentialsRefused, ForgeRefused, ForgeUnavailable, RemoteUnavailable
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.errors import CredentialsRefused, ForgeRefused, ForgeUnavailable, RemoteUnavailable
 from gitops_rollout.forge.providers.api_client import ForgeApi
 from gitops_rollout.forge.providers.github import api_url, auth_headers, repository_path, rest_prefix
 

@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
+from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.pull_request import Comment, CommentKind, PullRequest
-from gitops_rollout.errors import ForgeRefused
 from gitops_rollout.forge.providers.api_client import ForgeApi
 
 

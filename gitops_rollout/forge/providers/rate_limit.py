@@ -15,8 +15,8 @@ from datetime import datetime
 from enum import IntEnum
 from threading import Lock
 
+from gitops_rollout.api.errors import ForgeUnavailable
 from gitops_rollout.api.json_values import Json, parse_natural
-from gitops_rollout.errors import ForgeUnavailable
 from gitops_rollout.forge.providers.open_requests import OpenRequests
 
 

@@ -6,5 +6,5 @@ body. `gate_status` writes the status that branch protection can require, using 
 `change_authors`. `external_checks` reads the statuses that CI jobs report.
 
 `planner`, `snapshot` and `reviewer_record` are pure. The other modules call the forge, and the two about
-approval also read Git. The text of a pull request is in `gates.text`.
+approval also read Git. The text of a pull request is in `output.gates.text`.
 """

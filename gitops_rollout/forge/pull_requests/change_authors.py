@@ -9,8 +9,8 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.ports import Forge, Repository
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.infra.ports import Forge, Repository
 from gitops_rollout.source.parsed_source import DryCommit, Source
 
 MAX_SEARCHED_COMMITS = 500

@@ -12,20 +12,20 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import CommitState, CommitStatus
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import ForgeChanged, ForgeRefused
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
-from gitops_rollout.gates.metadata import GateMetadata, gate_of
-from gitops_rollout.gates.text.external_checks_section import status_name
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.ports import Forge
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict, parse_link, single_line
-from gitops_rollout.rollout.state.external_checks import CheckState, definition_of, verdict_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import GateMetadata, gate_of
+from gitops_rollout.output.gates.text.external_checks_section import status_name
+from gitops_rollout.planner.state.check_verdict import CheckVerdict, parse_link, single_line
+from gitops_rollout.planner.state.external_checks import CheckState, definition_of, verdict_of
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.workloads.registry import workload_ref
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,10 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeKind
-from gitops_rollout.errors import (
+from gitops_rollout.api.errors import (
     CredentialsRefused,
     ForgeChanged,
     ForgeForbidden,
@@ -21,10 +18,13 @@ from gitops_rollout.errors import (
     Refused,
     RemoteUnavailable,
 )
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
+from gitops_rollout.api.settings.settings import ForgeKind
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.message_layout import waits_for
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
+from gitops_rollout.output.gates.metadata import GateBranch
+from gitops_rollout.output.gates.text.message_layout import waits_for
 
 GATE_STATUS_NAME = "gitops-rollout/gate"
 _MAX_DESCRIPTION_CHARS = 140

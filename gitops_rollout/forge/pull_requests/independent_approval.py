@@ -10,29 +10,29 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from pathlib import Path
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.pull_request import PullRequest
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.cache.files import CacheFile
-from gitops_rollout.errors import Refused
 from gitops_rollout.forge.pull_requests.change_authors import Authors, ChangeAuthors, SourceChange
-from gitops_rollout.gates.metadata import GateBranch
-from gitops_rollout.gates.text.rollback_notice import is_rollback
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
+from gitops_rollout.infra.cache.files import CacheFile
+from gitops_rollout.infra.ports import Forge, Repository
 from gitops_rollout.output.attempts import read_attempts
+from gitops_rollout.output.gates.metadata import GateBranch
+from gitops_rollout.output.gates.text.rollback_notice import is_rollback
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.revision.config_maps import bind_config_maps
-from gitops_rollout.revision.identity import revision_digest
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.state.gate import ATTACH, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
+from gitops_rollout.planner.state.gate import ATTACH, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.source.config_maps import find_config_map
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.config_maps import bind_config_maps
+from gitops_rollout.workloads.revisions.identity import revision_digest
+from gitops_rollout.workloads.revisions.record import Revision
 
 _ROUTE_STEPS = frozenset({ATTACH, TAKE_OVER, DETACH, UNPROTECTED})
 _CACHED_GATES = 500

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
 from gitops_rollout.forge.pull_requests.reviewer_record import ReviewerRecord
-from gitops_rollout.gates.metadata import GateBranch, GateMetadata, gate_of
-from gitops_rollout.gates.text.pull_request_body import (
+from gitops_rollout.output.gates.metadata import GateBranch, GateMetadata, gate_of
+from gitops_rollout.output.gates.text.pull_request_body import (
     has_closing_note,
     render_pull_request,
     with_closing_note,

@@ -7,10 +7,10 @@ branch has dismissed the reviewer's approval.
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
-from gitops_rollout.errors import ForgeRefused
 from gitops_rollout.forge.pull_requests.reviewer_record import ReviewerRecord
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState, parse_time
-from gitops_rollout.gates.metadata import GateBranch, GateMetadata, gate_of
+from gitops_rollout.output.gates.metadata import GateBranch, GateMetadata, gate_of
 
 QUEUE_REF_PREFIX = "refs/heads/gh-readonly-queue/"
 

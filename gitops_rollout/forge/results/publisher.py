@@ -13,30 +13,30 @@ from hashlib import sha256
 from itertools import islice, pairwise
 from typing import Literal, NamedTuple
 
+from gitops_rollout.api.errors import BadSettings, ForgeRefused
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
-from gitops_rollout.errors import BadSettings, ForgeRefused
 from gitops_rollout.forge.cache import WatchedRollout
 from gitops_rollout.forge.isolation import FailureIsolation
 from gitops_rollout.forge.pull_requests.snapshot import GateSnapshot
 from gitops_rollout.forge.results import wording
 from gitops_rollout.forge.results.source_commit import ResultSource
-from gitops_rollout.gates.text.changed_settings import describe_changed_setting
-from gitops_rollout.gates.text.message_layout import command_target, in_pipeline
-from gitops_rollout.gates.text.rollback_notice import quote
-from gitops_rollout.kinds.protocol import Kind
+from gitops_rollout.infra.ports import Forge, Repository
 from gitops_rollout.output.attempts import AttemptRecord, follow_attempt
+from gitops_rollout.output.gates.text.changed_settings import describe_changed_setting
+from gitops_rollout.output.gates.text.message_layout import command_target, in_pipeline
+from gitops_rollout.output.gates.text.rollback_notice import quote
 from gitops_rollout.output.lineage import Lineage
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.ports import Forge, Repository
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.room_wait import RoomWait
-from gitops_rollout.revision.describe import describe_revision
-from gitops_rollout.rollout.phases.observation.start_errors import list_blocked_pods
-from gitops_rollout.rollout.state.facts import ObservedPod
-from gitops_rollout.rollout.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.origin import as_requested
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.planner.phases.observation.start_errors import list_blocked_pods
+from gitops_rollout.planner.state.facts import ObservedPod
+from gitops_rollout.planner.state.gate import ATTACH, DELETE, DETACH, REPLICAS, TAKE_OVER, UNPROTECTED
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.origin import as_requested
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.room_wait import RoomWait
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.describe import describe_revision
 
 _MAX_AGE = timedelta(days=1)
 """An older result is not posted, so an upgrade or a lost cache does not revive old pull requests."""

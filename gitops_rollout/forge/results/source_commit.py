@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.ports import Forge, Repository
+from gitops_rollout.infra.ports import Forge, Repository
 from gitops_rollout.source.change_search import ChangeSearch
 from gitops_rollout.source.parsed_source import Source
 

@@ -7,20 +7,20 @@ from hashlib import sha256
 from typing import assert_never
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.gates.text.pull_request_body import MAX_BODY_CHARS
-from gitops_rollout.gates.text.rollback_notice import MAX_CAUSE, describe_setback, quote
-from gitops_rollout.kinds.protocol import Kind
 from gitops_rollout.output.attempts import AttemptRecord
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, find_room_wait
-from gitops_rollout.rollout.phases.observation.start_errors import has_ended
-from gitops_rollout.rollout.state.facts import ObservedPod, StartError
-from gitops_rollout.rollout.state.gate import rollout_steps
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic.rounds import has_given_up_capacity
-from gitops_rollout.rollout.traffic.route_kinds import published_share
+from gitops_rollout.output.gates.text.pull_request_body import MAX_BODY_CHARS
+from gitops_rollout.output.gates.text.rollback_notice import MAX_CAUSE, describe_setback, quote
+from gitops_rollout.planner.phases.observation.start_errors import has_ended
+from gitops_rollout.planner.state.facts import ObservedPod, StartError
+from gitops_rollout.planner.state.gate import rollout_steps
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.planner.traffic.rounds import has_given_up_capacity
+from gitops_rollout.planner.traffic.route_kinds import published_share
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.room_wait import MAX_MESSAGE, RoomStage, RoomWait, find_room_wait
+from gitops_rollout.workloads.protocol import Kind
 
 _MARK = "<!-- rollout-result "
 _ALERTS = re.compile(r"<!-- rollout-alerts ([a-z ]+) -->$")

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.workloads.protocol import Kind
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable, Iterator
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json, text
 from gitops_rollout.api.problems import Problem
@@ -11,8 +12,7 @@ from gitops_rollout.api.text.controls import single_line
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.registry import kind_named
+from gitops_rollout.workloads.registry import kind_named
 
 _CURRENT_SPELLINGS = {"policy/renamesGraph": "policy/renames"}
 """Paths that keep an older spelling in JSON output."""

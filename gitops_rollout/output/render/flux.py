@@ -10,8 +10,8 @@ A Kustomization's name that is longer than a label value is shortened and ends i
 import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.documents.emit import emit
 from gitops_rollout.output.render.kustomization import GENERATED_HEADER, render_kustomization
 from gitops_rollout.output.render.root import RootChanges, is_user_file, path_taken_problem
 

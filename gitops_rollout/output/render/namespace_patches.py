@@ -16,11 +16,11 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import NamedTuple
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.semantics.paths import iter_scalars
+from gitops_rollout.api.semantics.paths import iter_scalars
 
 _WRITTEN_NAMESPACE = re.compile(rb"^metadata:\n(?:  .*\n)*?  namespace: (?!null\b)[a-z0-9]", re.MULTILINE)
 """Matches the usual spelling of a namespace, which saves parsing most manifests."""

@@ -12,16 +12,21 @@ import re
 from functools import lru_cache, partial
 
 from gitops_rollout.api.config_maps import ConfigMapVersion
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.semantics.canonical import canonical_bytes
+from gitops_rollout.api.semantics.memoize import memoize_by_value
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection, with_annotations
 from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.revision.identity import data_digest
-from gitops_rollout.revision.record import LABEL_DOMAIN, Revision, build_controller_revision, build_copy
-from gitops_rollout.semantics.canonical import canonical_bytes
-from gitops_rollout.semantics.memoize import memoize_by_value
+from gitops_rollout.workloads.rendering.prune_protection import add_prune_protection, with_annotations
+from gitops_rollout.workloads.revisions.identity import data_digest
+from gitops_rollout.workloads.revisions.record import (
+    LABEL_DOMAIN,
+    Revision,
+    build_controller_revision,
+    build_copy,
+)
 
 _SEQ = re.compile(re.escape(LABEL_DOMAIN).encode() + rb'/seq: "([0-9]{1,18})"')
 _PARSE_CACHE_SIZE = 64

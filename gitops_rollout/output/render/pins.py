@@ -4,12 +4,12 @@ from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.kinds.autoscalers.targets import ADAPTER, API_VERSIONS, HPA, scale_target_name
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.object_files import render_live_object
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.autoscaling import Size, required_sizes
-from gitops_rollout.traffic.pools import owner_labels
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies.autoscaling import Size, required_sizes
+from gitops_rollout.workloads.autoscalers.targets import ADAPTER, API_VERSIONS, HPA, scale_target_name
+from gitops_rollout.workloads.routes.pools import owner_labels
 
 _NO_MAXIMUM = 10_000
 _ADAPTER_API_VERSION = "nvidia.com/v1alpha1"

@@ -9,12 +9,12 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from functools import lru_cache
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection, with_annotations
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.root import listed_resources
+from gitops_rollout.workloads.rendering.prune_protection import add_prune_protection, with_annotations
 
 SERVICES = "_services"
 SYNC_CHECK_FILE = "sync-check.yaml"

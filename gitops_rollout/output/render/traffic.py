@@ -11,25 +11,25 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.kinds.rendering.prune_protection import overwrite_prune_protection
-from gitops_rollout.kinds.values import without
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import render_live_object
-from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.rollout.traffic.adopted_selectors import publishable_pool_selector
-from gitops_rollout.rollout.traffic.selected_revisions import published_selectors
-from gitops_rollout.traffic.gateway_api.render import render_reference_grants, rule_name_suffix
-from gitops_rollout.traffic.kthena.objects import rules_of
-from gitops_rollout.traffic.objects import render_pool, render_route, route_backends
-from gitops_rollout.traffic.pickers.render import picker_files, render_picker_object
-from gitops_rollout.traffic.pools import Pool, TrafficSplit, owner_labels
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.planner.traffic.adopted_selectors import publishable_pool_selector
+from gitops_rollout.planner.traffic.selected_revisions import published_selectors
+from gitops_rollout.workloads.rendering.prune_protection import overwrite_prune_protection
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.routes.gateway_api.render import render_reference_grants, rule_name_suffix
+from gitops_rollout.workloads.routes.kthena.objects import rules_of
+from gitops_rollout.workloads.routes.objects import render_pool, render_route, route_backends
+from gitops_rollout.workloads.routes.pickers.render import picker_files, render_picker_object
+from gitops_rollout.workloads.routes.pools import Pool, TrafficSplit, owner_labels
+from gitops_rollout.workloads.values import without
 
 ROUTE = "traffic/httproute.yaml"
 ROUTE_PATHS = {HTTP_ROUTE: ROUTE, MODEL_ROUTE: "traffic/modelroute.yaml"}

@@ -18,12 +18,10 @@ import json
 from dataclasses import replace
 from functools import partial
 
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.worker_counts import stopped_workers
 from gitops_rollout.output.render.context import RenderContext
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.object_files import (
@@ -33,19 +31,21 @@ from gitops_rollout.output.render.object_files import (
 )
 from gitops_rollout.output.render.pins import pin_items, pin_paths, render_pins
 from gitops_rollout.output.render.traffic import render_traffic, traffic_items, traffic_paths
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.rollout.allocation.publish import graphs_after_step
-from gitops_rollout.rollout.state.approvals import Approval
-from gitops_rollout.rollout.state.gate import Gate, everything_approved
-from gitops_rollout.rollout.state.model import Fence, Graph, RolloutFile, State, encode_partition
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.state.rollout_file import render_fenced_folder
-from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
-from gitops_rollout.rollout.strategies import graphs, own_sizes
-from gitops_rollout.rollout.strategies.planned_counts import apply_to_controls
-from gitops_rollout.rollout.strategies.registry import strategy_of
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.allocation.publish import graphs_after_step
+from gitops_rollout.planner.state.approvals import Approval
+from gitops_rollout.planner.state.gate import Gate, everything_approved
+from gitops_rollout.planner.state.model import Fence, Graph, RolloutFile, State, encode_partition
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.state.rollout_file import render_fenced_folder
+from gitops_rollout.planner.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
+from gitops_rollout.planner.strategies import graphs, own_sizes
+from gitops_rollout.planner.strategies.planned_counts import apply_to_controls
+from gitops_rollout.planner.strategies.registry import strategy_of
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import Revision
+from gitops_rollout.workloads.worker_counts import stopped_workers
 
 
 def render_router_policy(state: State) -> dict[str, bytes]:

@@ -8,15 +8,21 @@ objective with a single pool is the exception: it moves with the traffic.
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE
-from gitops_rollout.passthrough.attachments.extension import (
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
+from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
+from gitops_rollout.reconcile.objects.written_references import read_written_policies
+from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.attachments.extension import (
     AddedTarget,
     close_gap,
     extend_policy,
@@ -24,23 +30,17 @@ from gitops_rollout.passthrough.attachments.extension import (
     read_added_targets,
     replaces_pool,
 )
-from gitops_rollout.passthrough.attachments.findings import POLICY_NOT_ATTACHED, name_policy
-from gitops_rollout.passthrough.attachments.gaps import find_gaps, is_attachment
-from gitops_rollout.passthrough.attachments.objectives import find_main_pool
-from gitops_rollout.passthrough.attachments.successors import (
+from gitops_rollout.source.passthrough.attachments.findings import POLICY_NOT_ATTACHED, name_policy
+from gitops_rollout.source.passthrough.attachments.gaps import find_gaps, is_attachment
+from gitops_rollout.source.passthrough.attachments.objectives import find_main_pool
+from gitops_rollout.source.passthrough.attachments.successors import (
     REPLACED_KINDS,
     Successor,
     SuccessorFinder,
     has_rule,
 )
-from gitops_rollout.passthrough.reference_index import ReferenceIndex
-from gitops_rollout.passthrough.references import read_references
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
-from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
-from gitops_rollout.reconcile.objects.written_references import read_written_policies
-from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.reference_index import ReferenceIndex
+from gitops_rollout.source.passthrough.references import read_references
 
 
 @dataclass(frozen=True)

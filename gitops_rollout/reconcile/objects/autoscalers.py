@@ -9,21 +9,21 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.autoscalers import targets
-from gitops_rollout.kinds.autoscalers.metric_selectors import Rename
-from gitops_rollout.kinds.autoscalers.targets import Target, scale_target_name
 from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.planner.state.kept_fields import Limits
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.rollout_file import BadRolloutFile
+from gitops_rollout.planner.strategies import autoscaling, graphs
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.stored_objects import read_state
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.kept_fields import Limits
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.rollout_file import BadRolloutFile
-from gitops_rollout.rollout.strategies import autoscaling, graphs
+from gitops_rollout.workloads.autoscalers import targets
+from gitops_rollout.workloads.autoscalers.metric_selectors import Rename
+from gitops_rollout.workloads.autoscalers.targets import Target, scale_target_name
 
 _REVISION_PREFIX = re.compile(r"^r[0-9a-f]{10}-")
 _FILE_PREFIXES = tuple(f"{kind.lower()}." for kind in targets.FOLLOWING_KINDS)

@@ -14,30 +14,30 @@ from functools import cache, cached_property, partial
 from itertools import chain
 
 from gitops_rollout.api.config_maps import ConfigMapContent, ConfigMapStatus, SourceConfigMap, look_alike
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.kinds.values import without
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.planner.state.inputs import ConfigMapInputs, PublishedState
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.objects.plain_name_cache import PlainNameCache
 from gitops_rollout.reconcile.objects.ungated_config import warn_of_ungated_config
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.revision.config_maps import PlainNames, PlainUse, plain_uses_in
-from gitops_rollout.revision.record import CONFIG_MAPS_ANNOTATION
-from gitops_rollout.rollout.state.inputs import ConfigMapInputs, PublishedState
 from gitops_rollout.source.config_maps import classify_config_map, config_map_key, find_config_map
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.workloads.changes.references import find_config_maps
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.config_maps import PlainNames, PlainUse, plain_uses_in
+from gitops_rollout.workloads.revisions.record import CONFIG_MAPS_ANNOTATION
+from gitops_rollout.workloads.values import without
 
 _NAME = re.compile(r"[-.a-z0-9]+")
 """Matches any word that could be the name of a ConfigMap."""

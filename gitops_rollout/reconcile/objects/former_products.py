@@ -8,14 +8,16 @@ import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, text, with_at
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_object
 from gitops_rollout.output.render.root import PassThroughObject
-from gitops_rollout.passthrough.edits.messages import EDIT_DEFERRED
-from gitops_rollout.passthrough.sops_secrets import (
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
+from gitops_rollout.reconcile.objects.still_needed import RENAMING_KINDS, NeedsAfterPass, read_needs
+from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.source.passthrough.edits.messages import EDIT_DEFERRED
+from gitops_rollout.source.passthrough.sops_secrets import (
     SOPS_KIND,
     entries_path,
     list_entries,
@@ -24,9 +26,7 @@ from gitops_rollout.passthrough.sops_secrets import (
     mask,
     may_be_same,
 )
-from gitops_rollout.reconcile.objects.passthrough import PassThrough
-from gitops_rollout.reconcile.objects.still_needed import RENAMING_KINDS, NeedsAfterPass, read_needs
-from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.workloads.changes.references import PRODUCT_NAMES, produced_object
 
 _MAX_STEM = 54
 

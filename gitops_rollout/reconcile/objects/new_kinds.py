@@ -8,18 +8,18 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.render.root import PassThroughObject
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.rendering.prune_protection import add_prune_protection
 
 _UNOBSERVED_WAIT = timedelta(minutes=10)
 

@@ -7,18 +7,18 @@ valid only after a substitution, and without one the API server refuses the obje
 
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.flux_variables import OPEN_VARIABLES, list_open_variables
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.sync_tools.syncers import KUSTOMIZATION
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import PassThroughObject
-from gitops_rollout.passthrough.post_build import may_substitute
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.semantics.flux_variables import OPEN_VARIABLES, list_open_variables
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.source.passthrough.post_build import may_substitute
+from gitops_rollout.workloads.rendering.prune_protection import with_annotations
 
 _REMEDY = "Sync it with Flux and the source's postBuild (docs/guides/argocd-and-flux.md)"
 _GUARD = "gitops-rollout.io/${NEEDS_FLUX_POSTBUILD:=substituted}"

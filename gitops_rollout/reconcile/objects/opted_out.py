@@ -9,17 +9,17 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.kinds.chart_labels import list_version_labels
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.state.inputs import Desired, PublishedState
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.planner.state.inputs import Desired, PublishedState
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.source.opt_in import object_key_of
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.workloads.chart_labels import list_version_labels
+from gitops_rollout.workloads.protocol import Kind
 
 _RESTORE = "Restore the RevisionRollout"
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import cast
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.passthrough.workload_needs import WorkloadNeeds
+from gitops_rollout.source.passthrough.workload_needs import WorkloadNeeds
 
 
 @dataclass(eq=False)

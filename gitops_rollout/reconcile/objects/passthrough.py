@@ -15,12 +15,12 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import cache, lru_cache
 
+from gitops_rollout.api.documents.load import load_published
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, text, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import load_published
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec
 from gitops_rollout.output.dropped_folders import render_dropped_folders
 from gitops_rollout.output.listing import AGGREGATES, Output
 from gitops_rollout.output.render.flux import FLUX_FILES, remove_flux_files, render_flux
@@ -37,14 +37,14 @@ from gitops_rollout.output.render.root import (
     render_passthrough_folder,
 )
 from gitops_rollout.output.render.services_folder import SERVICES
-from gitops_rollout.passthrough.attachments.gaps import COPY_OF
-from gitops_rollout.passthrough.edits.finder import WATCHED_KINDS, Edit
-from gitops_rollout.passthrough.reference_index import DATA_KINDS, parse_object
+from gitops_rollout.planner.phases.source_spec.deletion_guard import NamespacedName
 from gitops_rollout.reconcile.chart_record import ChartRecord
-from gitops_rollout.rollout.phases.source_spec.deletion_guard import NamespacedName
-from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.attachments.gaps import COPY_OF
+from gitops_rollout.source.passthrough.edits.finder import WATCHED_KINDS, Edit
+from gitops_rollout.source.passthrough.reference_index import DATA_KINDS, parse_object
+from gitops_rollout.workloads.autoscalers.targets import FOLLOWS, restore_source_spec
 
 
 @dataclass(frozen=True, slots=True)

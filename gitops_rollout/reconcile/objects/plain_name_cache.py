@@ -10,9 +10,9 @@ from dataclasses import dataclass
 
 from gitops_rollout.api.config_maps import ConfigMapContent
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cache.content_cache import Cache
+from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.revision.config_maps import PlainNames, PlainUse
+from gitops_rollout.workloads.revisions.config_maps import PlainNames, PlainUse
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,14 +3,14 @@
 import re
 from collections.abc import Callable, Iterator
 
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.documents.published_manifest import read_object
 from gitops_rollout.output.listing import Output
-from gitops_rollout.passthrough.reference_index import ReferenceIndex, key_of
-from gitops_rollout.passthrough.selectors import SENDING_KINDS
-from gitops_rollout.passthrough.ways_in import SenderIndex
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.reference_index import ReferenceIndex, key_of
+from gitops_rollout.source.passthrough.selectors import SENDING_KINDS
+from gitops_rollout.source.passthrough.ways_in import SenderIndex
 
 _REVISION_ID = re.compile(rb"r[0-9a-f]{10}")
 

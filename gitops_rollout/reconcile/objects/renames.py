@@ -13,18 +13,18 @@ from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.autoscalers.targets import FOLLOWING_KINDS
-from gitops_rollout.kinds.deployment.manifest import KIND as DEPLOYMENT
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.passthrough.deployment_names import warn_of_named_deployment
-from gitops_rollout.passthrough.references import read_references
-from gitops_rollout.passthrough.selectors import SENDING_KINDS
-from gitops_rollout.passthrough.stale_selectors import GRAPH_RENAMED
+from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
-from gitops_rollout.rollout.strategies import graphs
 from gitops_rollout.source.parsed_source import ObjectKey, Source
-from gitops_rollout.traffic.pickers.pool_argument import read_pool_name
+from gitops_rollout.source.passthrough.deployment_names import warn_of_named_deployment
+from gitops_rollout.source.passthrough.references import read_references
+from gitops_rollout.source.passthrough.selectors import SENDING_KINDS
+from gitops_rollout.source.passthrough.stale_selectors import GRAPH_RENAMED
+from gitops_rollout.workloads.autoscalers.targets import FOLLOWING_KINDS
+from gitops_rollout.workloads.deployment.manifest import KIND as DEPLOYMENT
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.routes.pickers.pool_argument import read_pool_name
 
 _Path = tuple[str | int, ...]
 _MAX_LISTED = 5

@@ -11,17 +11,17 @@ A HelmRelease or Application opts in when a ChartRelease names it. Three cases n
 
 from dataclasses import replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, at, mapping, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.values import without
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.reconcile.chart_record import ChartRecord
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.source.helm.origins.post_rendering import APPLY_POLICY, CREATE_ONLY
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.values import without
 
 _CRD = "CustomResourceDefinition"
 

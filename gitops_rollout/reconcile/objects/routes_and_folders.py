@@ -17,27 +17,27 @@ Terms:
 import re
 from collections.abc import Collection, Iterator, Mapping
 
+from gitops_rollout.api.documents.load import load_published
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import load_published
-from gitops_rollout.kinds.registry import exposure_of
 from gitops_rollout.output.published_state import Unpublished
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.render.traffic import ADDRESS_PREFIX, KUSTOMIZATION, ROUTE_PATHS
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough.followed_services import list_addresses
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.reconcile.objects.passthrough import object_path
 from gitops_rollout.reconcile.objects.shared_routes import UserRoutes, divide_routes
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic import routing
 from gitops_rollout.source.parsed_source import ObjectKey, route_key
-from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules
-from gitops_rollout.traffic.kthena import selection
-from gitops_rollout.traffic.kthena.objects import match_labels, target_names
+from gitops_rollout.source.passthrough.followed_services import list_addresses
+from gitops_rollout.workloads.registry import exposure_of
+from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules
+from gitops_rollout.workloads.routes.kthena import selection
+from gitops_rollout.workloads.routes.kthena.objects import match_labels, target_names
 
 _GENERATED_TRAFFIC_PATH = re.compile(
     r"traffic/((httproute|modelroute|kustomization|(pool|service|address|modelserver|referencegrant)-.*)\.yaml"

@@ -5,20 +5,20 @@ Recreate labels the pods of the user's own Deployment, and the source's manifest
 
 from dataclasses import replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object, at, with_at
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.deployment import manifest
-from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
-from gitops_rollout.kinds.rendering.metadata import without_pod_labels
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.render.workload import workload_path
-from gitops_rollout.passthrough.reference_index import parse_object
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
-from gitops_rollout.revision.history import REVISION_LABEL
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.source.passthrough.reference_index import parse_object
+from gitops_rollout.workloads.deployment import manifest
+from gitops_rollout.workloads.deployment.kind import DEPLOYMENT
+from gitops_rollout.workloads.rendering.metadata import without_pod_labels
+from gitops_rollout.workloads.revisions.history import REVISION_LABEL
 
 
 def keep_running_templates(passthrough: PassThrough, output: Output) -> PassThrough:

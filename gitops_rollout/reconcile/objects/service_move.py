@@ -23,16 +23,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
 from gitops_rollout.cluster.sync_tools.owners import TRACKING_ID, marks_of
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, SOURCE_SPEC
-from gitops_rollout.kinds.observation.ports import target_of
-from gitops_rollout.kinds.values import without
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.root import OTHERS, is_user_file, listed_resources, path_taken_problem
@@ -47,12 +44,15 @@ from gitops_rollout.output.render.services_folder import (
     render_copy,
     service_reference,
 )
-from gitops_rollout.passthrough.edits.messages import EDIT_DEFERRED
-from gitops_rollout.passthrough.edits.services import pair_ports
+from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.state.timestamps import format_timestamp, parse_timestamp
-from gitops_rollout.rollout.traffic import routing
+from gitops_rollout.source.passthrough.edits.messages import EDIT_DEFERRED
+from gitops_rollout.source.passthrough.edits.services import pair_ports
+from gitops_rollout.workloads.autoscalers.targets import FOLLOWS, SOURCE_SPEC
+from gitops_rollout.workloads.observation.ports import target_of
+from gitops_rollout.workloads.values import without
 
 Changes = dict[str, bytes | None]
 _KUSTOMIZATION = "kustomization.yaml"

@@ -9,26 +9,26 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.autoscalers.targets import FOLLOWS, restore_source_spec, with_source_spec
-from gitops_rollout.kinds.rendering.prune_protection import with_annotations
 from gitops_rollout.output.render.root import OTHERS, PassThroughObject
 from gitops_rollout.output.render.traffic import address_path
-from gitops_rollout.passthrough.edits.finder import key_of_kept
-from gitops_rollout.passthrough.edits.keys import with_published_keys
-from gitops_rollout.passthrough.reference_index import parse_object
+from gitops_rollout.planner.state.kept_fields import Keeping, KeptField
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.rollout_file import NAME
+from gitops_rollout.planner.traffic.selected_revisions import list_published_fields, published_selectors
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path, without_followed_selector
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.kept_fields import Keeping, KeptField
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.rollout_file import NAME
-from gitops_rollout.rollout.traffic.selected_revisions import list_published_fields, published_selectors
-from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.edits.finder import key_of_kept
+from gitops_rollout.source.passthrough.edits.keys import with_published_keys
+from gitops_rollout.source.passthrough.reference_index import parse_object
+from gitops_rollout.workloads.autoscalers.targets import FOLLOWS, restore_source_spec, with_source_spec
+from gitops_rollout.workloads.rendering.prune_protection import with_annotations
 
 _Followed = tuple[WorkloadKey, Object]
 """The workload that a Service follows, and the selector that it gets."""

@@ -7,31 +7,31 @@ rules are taken, so the result is the same when a workload is skipped or its pol
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, ROUTE_GROUPS, Gateway
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.autoscalers.targets import with_source_spec
-from gitops_rollout.kinds.observation.pod_labels import PodLabels
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.output.render.root import PassThroughObject
 from gitops_rollout.output.render.traffic import ROUTE_PATHS
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.objects.stored_objects import read_intact_state, read_published
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.revision.history import REVISION_LABEL
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
-from gitops_rollout.traffic.gateway_api.defaults import matches_with_defaults
-from gitops_rollout.traffic.gateway_api.ownership import backends_of, list_rules, select_rules
-from gitops_rollout.traffic.gateway_api.render import is_redirect
-from gitops_rollout.traffic.gateway_api.sharing import add_guards
-from gitops_rollout.traffic.metadata import copy_metadata
-from gitops_rollout.traffic.objects import route_backends
+from gitops_rollout.workloads.autoscalers.targets import with_source_spec
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.history import REVISION_LABEL
+from gitops_rollout.workloads.routes.gateway_api.defaults import matches_with_defaults
+from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules, select_rules
+from gitops_rollout.workloads.routes.gateway_api.render import is_redirect
+from gitops_rollout.workloads.routes.gateway_api.sharing import add_guards
+from gitops_rollout.workloads.routes.metadata import copy_metadata
+from gitops_rollout.workloads.routes.objects import route_backends
 
 _MONITOR_KINDS = ("ServiceMonitor", "VMServiceScrape")
 _EXPRESSIONS = ("spec", "selector", "matchExpressions")

@@ -21,31 +21,31 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache
 
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.kinds.revision.references import PRODUCT_NAMES, produced_kind
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
-from gitops_rollout.passthrough.deletion_confirmations import entry_names
-from gitops_rollout.passthrough.dependencies import Dependencies
-from gitops_rollout.passthrough.references import called_services
-from gitops_rollout.passthrough.sops_secrets import SOPS_KIND, list_products, mask
-from gitops_rollout.passthrough.workload_needs import (
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.retention import live_revisions
+from gitops_rollout.planner.traffic import routing
+from gitops_rollout.reconcile.snapshot import Snapshot, unknown_kind_problem
+from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.deletion_confirmations import entry_names
+from gitops_rollout.source.passthrough.dependencies import Dependencies
+from gitops_rollout.source.passthrough.references import called_services
+from gitops_rollout.source.passthrough.sops_secrets import SOPS_KIND, list_products, mask
+from gitops_rollout.source.passthrough.workload_needs import (
     WorkloadNeeds,
     summarize_needs,
 )
-from gitops_rollout.reconcile.snapshot import Snapshot, unknown_kind_problem
-from gitops_rollout.revision.config_maps import plain_uses_in
-from gitops_rollout.revision.history import History
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.retention import live_revisions
-from gitops_rollout.rollout.traffic import routing
-from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.workloads.changes.references import PRODUCT_NAMES, produced_kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.config_maps import plain_uses_in
+from gitops_rollout.workloads.revisions.history import History
 
 _BUILT_IN_OBJECTS = ("kube-root-ca.crt",)
 """Objects that Kubernetes creates in every namespace."""

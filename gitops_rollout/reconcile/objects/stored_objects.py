@@ -4,14 +4,14 @@ from functools import lru_cache
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
 from gitops_rollout.output.render.root import OTHERS
-from gitops_rollout.passthrough.reference_index import parse_object
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.rollout_file import NAME, BadRolloutFile, parse_rollout_file
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.snapshot import Snapshot
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.rollout_file import NAME, BadRolloutFile, parse_rollout_file
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.source.passthrough.reference_index import parse_object
+from gitops_rollout.workloads.autoscalers.targets import restore_source_spec
 
 
 def read_state(snapshot: Snapshot, key: WorkloadKey) -> State | None:

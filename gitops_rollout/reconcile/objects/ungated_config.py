@@ -7,18 +7,18 @@ instead of being rolled out in steps.
 from collections.abc import Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.published_manifest import read_object
-from gitops_rollout.kinds.revision.references import find_references
-from gitops_rollout.output.render.root import PassThroughObject
-from gitops_rollout.reconcile.objects.passthrough import PassThrough
-from gitops_rollout.semantics.flux_variables import (
+from gitops_rollout.api.semantics.flux_variables import (
     list_open_variables,
 )
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.api.semantics.sops import is_encrypted
+from gitops_rollout.api.text.wording import first_few
+from gitops_rollout.output.render.root import PassThroughObject
+from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.changes.references import find_references
 
 
 def warn_of_ungated_config(

@@ -5,16 +5,16 @@ from collections.abc import Collection
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.output.render.root import CLUSTER
-from gitops_rollout.passthrough.attachments.extension import restore_policy
-from gitops_rollout.passthrough.reference_index import (
+from gitops_rollout.reconcile.objects.passthrough import PassThrough, is_policy_copy
+from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.passthrough.attachments.extension import restore_policy
+from gitops_rollout.source.passthrough.reference_index import (
     DATA_KINDS,
     ReferenceIndex,
     key_of,
     parse_object,
     read_source_objects,
 )
-from gitops_rollout.reconcile.objects.passthrough import PassThrough, is_policy_copy
-from gitops_rollout.source.parsed_source import ObjectKey, Source
 
 _MAY_ATTACH = re.compile(rb"targetRef|targetSelector|poolRef|poolSelector|DestinationRule")
 

@@ -1,4 +1,4 @@
-"""Send the workload objects of a step to the API server in a dry run. `rules.dry_run` acts on the verdict.
+"""Send the workload objects of a step to the API server in a dry run. `guards.dry_run` acts on the verdict.
 
 One verdict is cached for each workload, so a step that does not change is not sent again in every pass.
 """
@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.cache.content_cache import Cache
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import BadSettings, ClusterUnavailable, NotReadable
+from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.output.object_names import name_of
+from gitops_rollout.reconcile.guards.dry_run import DryRunVerdict, NextStep
 from gitops_rollout.reconcile.pass_cache import fingerprint
-from gitops_rollout.reconcile.rules.dry_run import DryRunVerdict, NextStep
 
 RETRY_REFUSED = timedelta(minutes=1)
 """How long a refusal counts. Its cause may be outside Git, such as an admission policy or a quota."""

@@ -10,14 +10,14 @@ from dataclasses import replace
 from datetime import datetime
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.paths import strip_indices
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.upstream import is_from_bundled_crd
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.rollout.plan import Plan
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.semantics.paths import strip_indices
+from gitops_rollout.planner.plan import Plan
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.validation.upstream import is_from_bundled_crd
 
 CRD_UNKNOWN = "CRD_UNKNOWN"
 

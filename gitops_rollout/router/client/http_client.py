@@ -17,14 +17,14 @@ from typing import Any
 from aiohttp import ClientError, ClientResponse, ClientSession, ClientTimeout, DummyCookieJar
 from yarl import URL
 
+from gitops_rollout.api.errors import CredentialsRefused
 from gitops_rollout.api.policy.router_settings import RouterSettings
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterResponse
 from gitops_rollout.api.router.status import RouterStatus
-from gitops_rollout.errors import CredentialsRefused
-from gitops_rollout.net.connector import OneShotConnector
-from gitops_rollout.net.http import sanitize_server_text
-from gitops_rollout.net.secrets import SecretReader
-from gitops_rollout.net.tls import create_tls_context
+from gitops_rollout.infra.net.connector import OneShotConnector
+from gitops_rollout.infra.net.http import sanitize_server_text
+from gitops_rollout.infra.net.secrets import SecretReader
+from gitops_rollout.infra.net.tls import create_tls_context
 
 MAX_RESPONSE_BYTES = 2**18
 """The maximum size of a response in bytes. It is enough for a status with a thousand revisions."""

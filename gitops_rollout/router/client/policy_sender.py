@@ -9,19 +9,19 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.errors import ClusterUnavailable, Transient
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.router.calls import RouterCall, RouterPod
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe.traffic.router_acknowledgements import RouterReplies, active_router_pods
-from gitops_rollout.errors import ClusterUnavailable, Transient
+from gitops_rollout.cluster.observe.routing.router_acknowledgements import RouterReplies, active_router_pods
+from gitops_rollout.infra.ports import Repository, Routers
 from gitops_rollout.output.listing import Output, read_output, read_workload_kind
-from gitops_rollout.ports import Repository, Routers
-from gitops_rollout.rollout.routers import delivery
-from gitops_rollout.rollout.state import rollout_file
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.router_bindings import ROUTER_POLICY_PATH
-from gitops_rollout.traffic.pools import Pool
+from gitops_rollout.planner.routers import delivery
+from gitops_rollout.planner.state import rollout_file
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.router_bindings import ROUTER_POLICY_PATH
+from gitops_rollout.workloads.routes.pools import Pool
 
 ListPods = Callable[[str, Mapping[str, str]], Sequence[Object]]
 """Lists the pods of a namespace that match a label selector. Raises ClusterUnavailable."""

@@ -14,10 +14,10 @@ from itertools import product
 
 from aiohttp import ClientError, ClientSession, ClientTimeout, TCPConnector
 
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import ROUTER_POLICY_PATH
 from gitops_rollout.api.router.status import WORKERS_PATH, RouterStatus
-from gitops_rollout.errors import Refused
 from gitops_rollout.router.conformance.bench import Bench, Target
 from gitops_rollout.router.conformance.fake_workers import PREFILL, FakeWorker
 

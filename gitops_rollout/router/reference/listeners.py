@@ -17,8 +17,8 @@ from typing import Any
 from starlette.types import ASGIApp
 from uvicorn import Config, Server
 
-from gitops_rollout.errors import BadSettings
-from gitops_rollout.net.tls import create_tls_context
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.infra.net.tls import create_tls_context
 from gitops_rollout.router.reference.authentication import ClientCertProtocol
 
 KEEP_ALIVE_SECONDS = 3_900

@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from gitops_rollout.api.router.policy_schema import RoutingModel
-from gitops_rollout.kinds.protocol import WORKER
-from gitops_rollout.rollout.state.router_bindings import Binding, Bindings
+from gitops_rollout.planner.state.router_bindings import Binding, Bindings
+from gitops_rollout.workloads.protocol import WORKER
 
 
 class Conflict(Exception):

@@ -14,29 +14,29 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from threading import Condition, Thread
 
-from gitops_rollout.analysis.check_series import CheckRun, Plot, measure_check
+from gitops_rollout.api.errors import NoAnswer, RolloutError
 from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy.checks import build_check_query
 from gitops_rollout.api.settings.settings import MetricsSettings, Pipeline, Settings
 from gitops_rollout.api.text.masking import mask_text
+from gitops_rollout.checks.metrics.check_series import CheckRun, Plot, measure_check
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.cluster.status.live_status import LiveStatus
-from gitops_rollout.errors import NoAnswer, RolloutError
-from gitops_rollout.history.latest_attempt import Attempt
-from gitops_rollout.history.output_history import open_output_history, with_detected_version
-from gitops_rollout.net.retry_after import Pauses
-from gitops_rollout.pipeline.connections import (
+from gitops_rollout.infra.net.retry_after import Pauses
+from gitops_rollout.planner.state.metric_window import query_window_seconds
+from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.service.dashboard.packed_report import PackedReport
+from gitops_rollout.service.dashboard.rows import Row, build_row
+from gitops_rollout.service.dashboard.status_board import ObservedRows, StatusBoard
+from gitops_rollout.service.history.latest_attempt import Attempt
+from gitops_rollout.service.history.output_history import open_output_history, with_detected_version
+from gitops_rollout.service.pipeline.connections import (
     open_cluster,
     open_failed_pods,
     open_sync_cluster,
     pipeline_cache_folder,
 )
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.reasons import Health
-from gitops_rollout.rollout.state.metric_window import query_window_seconds
-from gitops_rollout.service.dashboard.packed_report import PackedReport
-from gitops_rollout.service.dashboard.rows import Row, build_row
-from gitops_rollout.service.dashboard.status_board import ObservedRows, StatusBoard
 
 log = logging.getLogger("gitops_rollout")
 
@@ -222,7 +222,7 @@ class LiveData:
 
     def _read_series(self, settings: MetricsSettings, runs: Iterable[CheckRun]) -> tuple[CheckSeries, ...]:
         # Imported lazily: the HTTP client takes several megabytes.
-        from gitops_rollout.analysis.prometheus_client import PrometheusClient  # noqa: PLC0415
+        from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient  # noqa: PLC0415
 
         timeout, now = min(_MAX_QUERY_SECONDS, self.settings().timeout), int(self.now().timestamp())
         series, outage = [], ""

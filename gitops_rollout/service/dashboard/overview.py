@@ -7,8 +7,8 @@ from urllib.parse import urlencode
 
 from gitops_rollout.api.json_values import parse_natural
 from gitops_rollout.api.pipeline_graph import After
-from gitops_rollout.report.pipeline_groups import group_places
-from gitops_rollout.report.reasons import Health
+from gitops_rollout.reconcile.report.pipeline_groups import group_places
+from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.rows import NOT_OBSERVED, Row
 
 PAGE_SIZE = 100

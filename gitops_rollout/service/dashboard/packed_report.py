@@ -5,7 +5,7 @@ import zlib
 from dataclasses import dataclass
 from typing import cast
 
-from gitops_rollout.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,11 +16,11 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.controls import replace_controls
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.output.render.diff_text import change_lines, component_line
-from gitops_rollout.report.summaries import plain_summary
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.summaries import plain_summary
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_step_size
+from gitops_rollout.workloads.registry import kind_named
 
 
 @cache

@@ -8,23 +8,23 @@ from gitops_rollout.api.impact import Impact
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.diff.revisions import compare_revisions
-from gitops_rollout.history.events import Event, read_events
-from gitops_rollout.history.latest_attempt import Attempt, find_latest_attempt
-from gitops_rollout.history.output_history import OutputHistory, read_recorded_workload
-from gitops_rollout.history.rollout_timeline import IDLE, read_rollout_timeline
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.report.json_output import history_json
-from gitops_rollout.revision.describe import describe_revisions
-from gitops_rollout.rollout.controller_profile import select_profile
-from gitops_rollout.rollout.state.gate import rollout_steps
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.planner.controller_profile import select_profile
+from gitops_rollout.planner.state.gate import rollout_steps
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.timeline.rows import Timeline, TimelineRow
+from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.preview.diff.revisions import compare_revisions
+from gitops_rollout.reconcile.report.json_output import history_json
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.wording import describe_replicas, describe_traffic
-from gitops_rollout.timeline.rows import Timeline, TimelineRow
+from gitops_rollout.service.history.events import Event, read_events
+from gitops_rollout.service.history.latest_attempt import Attempt, find_latest_attempt
+from gitops_rollout.service.history.output_history import OutputHistory, read_recorded_workload
+from gitops_rollout.service.history.rollout_timeline import IDLE, read_rollout_timeline
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.describe import describe_revisions
 
 _MAX_EVENTS = 30
 DONE, NOW, NEXT = "done", "now", "next"

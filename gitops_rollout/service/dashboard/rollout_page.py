@@ -6,17 +6,17 @@ from dataclasses import dataclass
 from itertools import chain, groupby, repeat
 from math import ceil, floor, log10
 
-from gitops_rollout.analysis.check_series import FRACTION, SECONDS, Plot
-from gitops_rollout.analysis.wording import describe_bounds, format_fraction
 from gitops_rollout.api.policy.checks import Check, OnFailure
 from gitops_rollout.api.policy.policy import Step
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.report.check_rows import CheckResult
-from gitops_rollout.report.pass_report import ROUTINE_NOTES
-from gitops_rollout.report.replica_counts import ComponentReplicas
-from gitops_rollout.report.revision_rows import RevisionRow
-from gitops_rollout.report.workload_view import StepState
-from gitops_rollout.rollout.state.facts import ObservedPod, PodState
+from gitops_rollout.checks.metrics.check_series import FRACTION, SECONDS, Plot
+from gitops_rollout.checks.metrics.wording import describe_bounds, format_fraction
+from gitops_rollout.planner.state.facts import ObservedPod, PodState
+from gitops_rollout.reconcile.report.check_rows import CheckResult
+from gitops_rollout.reconcile.report.pass_report import ROUTINE_NOTES
+from gitops_rollout.reconcile.report.replica_counts import ComponentReplicas
+from gitops_rollout.reconcile.report.revision_rows import RevisionRow
+from gitops_rollout.reconcile.report.workload_view import StepState
 from gitops_rollout.service.dashboard.live_data import LOADING, CheckSeries
 from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail
 from gitops_rollout.service.dashboard.rows import Row

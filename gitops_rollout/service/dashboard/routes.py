@@ -22,12 +22,10 @@ from starlette.staticfiles import StaticFiles
 
 from gitops_rollout import __version__
 from gitops_rollout.api.codes import EXPLANATION_SECTIONS, load_explanations
+from gitops_rollout.api.errors import Refused, RolloutError
 from gitops_rollout.api.json_values import Object, parse_natural
-from gitops_rollout.errors import Refused, RolloutError
-from gitops_rollout.history.events import Event
-from gitops_rollout.history.output_history import OutputHistory
-from gitops_rollout.report.json_output import impact_json
-from gitops_rollout.report.reasons import Reason
+from gitops_rollout.reconcile.report.json_output import impact_json
+from gitops_rollout.reconcile.report.reasons import Reason
 from gitops_rollout.service.dashboard.live_data import CheckSeries, LiveData
 from gitops_rollout.service.dashboard.overview import Filter, build_overview, group_rows
 from gitops_rollout.service.dashboard.pages import render_page
@@ -35,6 +33,8 @@ from gitops_rollout.service.dashboard.rollout_detail import RolloutDetail, Stage
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.history.events import Event
+from gitops_rollout.service.history.output_history import OutputHistory
 from gitops_rollout.service.http.authentication import STILL_AUTHORIZED
 
 OpenHistory = Callable[[str, str], AbstractContextManager[OutputHistory]]

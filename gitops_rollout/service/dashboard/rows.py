@@ -19,20 +19,20 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.registry import kind_named, workload_ref
-from gitops_rollout.report.check_rows import CheckRow
-from gitops_rollout.report.conditions import describe_awaited
-from gitops_rollout.report.due_rollback import DueRollback
-from gitops_rollout.report.health import Evidence, diagnose
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.pipeline_groups import Place
-from gitops_rollout.report.reasons import DISPLAYS, Health, Reason, Trait
-from gitops_rollout.report.revision_rows import RevisionRow
-from gitops_rollout.report.room_wait import RoomWait
-from gitops_rollout.report.workload_status import Tense, Waiting, WorkloadStatus
-from gitops_rollout.report.workload_view import Change, Position, view_of
-from gitops_rollout.rollout.state.external_checks import CheckState, ExternalCheck
-from gitops_rollout.rollout.state.facts import ContainerOutput, FactType, ObservedPod
+from gitops_rollout.planner.state.external_checks import CheckState, ExternalCheck
+from gitops_rollout.planner.state.facts import ContainerOutput, FactType, ObservedPod
+from gitops_rollout.reconcile.report.check_rows import CheckRow
+from gitops_rollout.reconcile.report.conditions import describe_awaited
+from gitops_rollout.reconcile.report.due_rollback import DueRollback
+from gitops_rollout.reconcile.report.health import Evidence, diagnose
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.pipeline_groups import Place
+from gitops_rollout.reconcile.report.reasons import DISPLAYS, Health, Reason, Trait
+from gitops_rollout.reconcile.report.revision_rows import RevisionRow
+from gitops_rollout.reconcile.report.room_wait import RoomWait
+from gitops_rollout.reconcile.report.workload_status import Tense, Waiting, WorkloadStatus
+from gitops_rollout.reconcile.report.workload_view import Change, Position, view_of
+from gitops_rollout.workloads.registry import kind_named, workload_ref
 
 BLOCKED, NEEDS_USER, MOVING, AT_REST = "blocked", "asked", "moving", "rests"
 NOT_OBSERVED = "not-observed"

@@ -15,11 +15,11 @@ from gitops_rollout.api.failures import Component, Failure, with_start_times
 from gitops_rollout.api.pipeline_graph import After
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.report.failures import failures_of
-from gitops_rollout.report.pass_report import ROOT_UNOWNED, Report, WorkloadReport
-from gitops_rollout.report.printed_commands import complete_commands
-from gitops_rollout.report.workload_status import Tense
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.failures import failures_of
+from gitops_rollout.reconcile.report.pass_report import ROOT_UNOWNED, Report, WorkloadReport
+from gitops_rollout.reconcile.report.printed_commands import complete_commands
+from gitops_rollout.reconcile.report.workload_status import Tense
 from gitops_rollout.service.dashboard.packed_report import PackedReport
 from gitops_rollout.service.dashboard.rows import PASS_DUE, Row, build_row, with_failures
 

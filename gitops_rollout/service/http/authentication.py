@@ -16,7 +16,7 @@ from starlette.exceptions import HTTPException
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from gitops_rollout.errors import CredentialsRefused
+from gitops_rollout.api.errors import CredentialsRefused
 
 log = logging.getLogger("gitops_rollout")
 STILL_AUTHORIZED = "gitops_rollout.still_authorized"

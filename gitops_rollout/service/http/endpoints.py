@@ -11,10 +11,10 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from gitops_rollout.api.errors import BadSettings, CredentialsRefused
 from gitops_rollout.api.settings.settings import Secret, Settings
-from gitops_rollout.errors import BadSettings, CredentialsRefused
 from gitops_rollout.forge.providers.credentials import secret_from_settings
-from gitops_rollout.history.output_history import open_output_history
+from gitops_rollout.service.history.output_history import open_output_history
 from gitops_rollout.service.jobs import ServiceJobs
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.routing import BaseRoute
 
-from gitops_rollout.errors import BadSettings
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.service.dashboard.routes import error_response
 
 _SHUTDOWN_SECONDS = 2

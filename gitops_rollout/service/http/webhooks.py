@@ -30,8 +30,8 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
+from gitops_rollout.api.errors import CredentialsRefused
 from gitops_rollout.api.json_values import parse_natural
-from gitops_rollout.errors import CredentialsRefused
 
 MAX_BODY_BYTES = 25 * 2**20
 """GitHub's maximum payload size."""

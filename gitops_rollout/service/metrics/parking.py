@@ -13,13 +13,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.revision.controller_upgrade import PodFootprint, count_pods_at_risk
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.workloads.changes.controller_upgrade import PodFootprint, count_pods_at_risk
+from gitops_rollout.workloads.protocol import Kind
 
 CHECK_INTERVAL = timedelta(minutes=5)
 """The minimum time between two reads of the parked workloads from the cluster."""

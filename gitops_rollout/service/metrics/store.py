@@ -16,8 +16,8 @@ from threading import RLock
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.pass_report import Report
-from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
+from gitops_rollout.planner.phases.source_spec.respelling import Respelling
+from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.service.metrics.workload_metrics import (
     WORKLOAD_LABELS,
     WorkloadMetrics,

@@ -4,15 +4,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from gitops_rollout.report.check_rows import CheckResult
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.room_wait import RoomWait
-from gitops_rollout.report.workload_view import view_of
-from gitops_rollout.rollout.phases.source_spec.respelling import Respelling
-from gitops_rollout.rollout.state.facts import Observation
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
-from gitops_rollout.rollout.traffic.route_kinds import route_of
+from gitops_rollout.planner.phases.source_spec.respelling import Respelling
+from gitops_rollout.planner.state.facts import Observation
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.reconcile.report.check_rows import CheckResult
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.room_wait import RoomWait
+from gitops_rollout.reconcile.report.workload_view import view_of
 
 WORKLOAD_LABELS = ("pipeline", "namespace", "kind", "workload")
 """The labels that identify a workload in every per-workload metric."""

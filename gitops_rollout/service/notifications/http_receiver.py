@@ -7,11 +7,11 @@ import hmac
 from datetime import datetime
 from pathlib import Path
 
+from gitops_rollout.api.errors import BadSettings, ReceiverUnavailable
 from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
-from gitops_rollout.errors import BadSettings, ReceiverUnavailable
-from gitops_rollout.net.http import HttpRequest, Unanswered, open_session, send_request
-from gitops_rollout.net.retry_after import Pauses, parse_retry_after
-from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.infra.net.http import HttpRequest, Unanswered, open_session, send_request
+from gitops_rollout.infra.net.retry_after import Pauses, parse_retry_after
+from gitops_rollout.infra.net.secrets import SecretReader
 
 _BASE64_PREFIX = "whsec_"
 """Marks a base64-encoded secret in Standard Webhooks."""

@@ -14,9 +14,9 @@ from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import NotificationFormat
 from gitops_rollout.api.text.controls import printable_json, single_line
-from gitops_rollout.report.due_rollback import SYNC_PAUSED
-from gitops_rollout.report.reasons import Health, Trait, reasons_with
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED
+from gitops_rollout.reconcile.report.reasons import Health, Trait, reasons_with
 from gitops_rollout.service.dashboard.rows import AT_REST, PASS_DUE, Row
 from gitops_rollout.service.dashboard.wording import describe_failing, describe_next_action, list_commands
 

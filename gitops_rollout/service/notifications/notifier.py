@@ -16,7 +16,7 @@ from typing import Protocol
 
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.settings.settings import NotificationFormat
-from gitops_rollout.cache.files import CacheFile, write_json_atomically
+from gitops_rollout.infra.cache.files import CacheFile, write_json_atomically
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.notifications.messages import (
     CONTENT_TYPES,

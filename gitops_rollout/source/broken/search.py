@@ -11,9 +11,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.ports import Entry
+from gitops_rollout.infra.ports import Entry
 from gitops_rollout.source.broken.outlines import (
     FREEZE,
     RELEASE,

@@ -23,30 +23,25 @@ from functools import cached_property
 
 from gitops_rollout import __version__
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.documents.alias_limits import find_alias_overflow
+from gitops_rollout.api.documents.ambiguity import find_merge_keys, is_unambiguous
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Document, Limits
+from gitops_rollout.api.documents.load_errors import TEMPLATED
+from gitops_rollout.api.documents.templates import find_unrendered
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE
 from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import Pipeline
-from gitops_rollout.documents.alias_limits import find_alias_overflow
-from gitops_rollout.documents.ambiguity import find_merge_keys, is_unambiguous
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, Limits
-from gitops_rollout.documents.load_errors import TEMPLATED
-from gitops_rollout.documents.templates import find_unrendered
-from gitops_rollout.kinds.modelserving.kind import ModelServingKind
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import index_kinds_by_alias
-from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
-from gitops_rollout.kinds.revision.references import find_config_maps
-from gitops_rollout.semantics.flux_variables import (
+from gitops_rollout.api.semantics.flux_variables import (
     holds_only_variables,
     list_open_variables,
     refuse_open_variables,
 )
-from gitops_rollout.semantics.sops import is_ciphertext, is_encrypted
+from gitops_rollout.api.semantics.sops import is_ciphertext, is_encrypted
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.source.broken.outlines import find_outlines
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.classify.encryption import (
@@ -74,8 +69,13 @@ from gitops_rollout.source.helm.version_selectors import (
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.lint.documents import lint_outside_spec
 from gitops_rollout.source.lint.manifests.document import lint_manifest
-from gitops_rollout.traffic.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
-from gitops_rollout.traffic.kthena.schema import model_route_problems
+from gitops_rollout.workloads.changes.references import find_config_maps
+from gitops_rollout.workloads.modelserving.kind import ModelServingKind
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import index_kinds_by_alias
+from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
+from gitops_rollout.workloads.routes.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
+from gitops_rollout.workloads.routes.kthena.schema import model_route_problems
 
 CACHE_FORMAT = 20
 """Part of every cache key. Increase it when the same bytes would be parsed differently."""

@@ -15,7 +15,7 @@ Problem codes:
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.semantics.sops import (
+from gitops_rollout.api.semantics.sops import (
     find_plain_values,
     has_ciphertext,
     holds_encrypted_env_file,

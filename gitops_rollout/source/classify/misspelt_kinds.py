@@ -11,7 +11,7 @@ from functools import lru_cache
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.parsing import API_VERSION
-from gitops_rollout.traffic.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
 
 _MIN_SIMILARITY = 0.8
 _MAX_LENGTH = 253

@@ -3,7 +3,7 @@
 import re
 
 from gitops_rollout.api.json_values import Object, at, text
-from gitops_rollout.kinds.validation.names import LABEL_LENGTH, dns_1123_error
+from gitops_rollout.workloads.validation.names import LABEL_LENGTH, dns_1123_error
 
 PATH_SEGMENT = re.compile(r"(?!\.\.?$)[^/%\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 """Any segment of a URL's path. Control characters are refused too, because names are printed."""

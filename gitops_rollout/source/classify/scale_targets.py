@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.kinds.autoscalers.targets import find_targets
+from gitops_rollout.workloads.autoscalers.targets import find_targets
 
 
 class ScaleTarget(NamedTuple):

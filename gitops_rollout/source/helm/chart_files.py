@@ -16,11 +16,11 @@ from contextlib import suppress
 from dataclasses import astuple, dataclass, field
 
 from gitops_rollout import __version__
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
-from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.infra.cache.content_cache import Cache
+from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.helm.archives import (
     Budget,
     Chart,

@@ -5,14 +5,14 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text, with_at
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.kinds.rendering.prune_protection import add_prune_protection, with_annotations
-from gitops_rollout.kinds.values import drop_nulls
-from gitops_rollout.semantics.paths import Path, format_path
+from gitops_rollout.api.semantics.paths import Path, format_path
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.helm.release import NotRendered, Release
+from gitops_rollout.workloads.rendering.prune_protection import add_prune_protection, with_annotations
+from gitops_rollout.workloads.values import drop_nulls
 
 type Steps = tuple[str | int, ...]
 """The keys and list indices that lead to a field."""

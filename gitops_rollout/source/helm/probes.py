@@ -13,10 +13,10 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.chart_release_schema import PinnedVersion
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.runner import ChartInput
 

@@ -11,13 +11,13 @@ from typing import Annotated
 from pydantic import ValidationError
 
 from gitops_rollout.api.base_model import DocumentModel
+from gitops_rollout.api.documents.scalars import FLUX_TEXT_WORDS
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec, matching
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import normalize_chart_url
 from gitops_rollout.api.validation import validation_problems
-from gitops_rollout.documents.scalars import FLUX_TEXT_WORDS
 from gitops_rollout.source.items import SourceItem
 
 _INVALID = "HELM_RELEASE_INVALID"

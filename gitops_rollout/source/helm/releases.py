@@ -16,12 +16,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial, reduce
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Document, load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, load
-from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.cached_parser import CachedParser, ParsedWithContent
 from gitops_rollout.source.classify.classification import classify_document
 from gitops_rollout.source.helm.archives import Budget, Chart

@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from gitops_rollout.api.errors import CredentialsRefused
 from gitops_rollout.api.settings.settings import ChartRepository, SourceSettings
 from gitops_rollout.api.text.masking import MASK, mask_text
-from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.errors import CredentialsRefused
-from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.infra.cache.content_cache import Cache
+from gitops_rollout.infra.net.secrets import SecretReader
 from gitops_rollout.source.confined_process import run_confined
 from gitops_rollout.source.helm.archives import Budget, unpack
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart

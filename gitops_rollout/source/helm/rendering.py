@@ -11,13 +11,13 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import Hooks
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.masking import MASK, mask_text
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.source.helm import probes
 from gitops_rollout.source.helm.archives import Chart, iter_files, rewrite_files
 from gitops_rollout.source.helm.capabilities import (

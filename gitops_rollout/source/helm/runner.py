@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from shutil import which
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.policy.chart_release_schema import Crds
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.source.confined_process import Finished, identify_binary, run_confined
 from gitops_rollout.source.helm.archives import Chart, pack_subcharts
 from gitops_rollout.source.helm.release import NotRendered, Release

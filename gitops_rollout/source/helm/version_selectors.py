@@ -10,8 +10,8 @@ import json
 from collections.abc import Callable
 
 from gitops_rollout.api.json_values import Json, Object, at
-from gitops_rollout.kinds.chart_labels import VERSION_LABELS, version_labels
-from gitops_rollout.kinds.values import without
+from gitops_rollout.workloads.chart_labels import VERSION_LABELS, version_labels
+from gitops_rollout.workloads.values import without
 
 SELECTOR_WARNING = (
     "the chart's version is left out of this selector, because running pods keep their labels when it "

@@ -19,7 +19,6 @@ from typing import NamedTuple
 
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.kinds.chart_labels import version_labels
 from gitops_rollout.source.helm.objects import (
     RenderedObject,
     Steps,
@@ -29,6 +28,7 @@ from gitops_rollout.source.helm.objects import (
 )
 from gitops_rollout.source.helm.release import NotRendered
 from gitops_rollout.source.helm.version_selectors import SELECTOR_WARNING, is_selector, runs_pods
+from gitops_rollout.workloads.chart_labels import version_labels
 
 _PINNED = "HELM_VERSION_PINNED"
 _RESTARTS = "HELM_VERSION_RESTARTS"

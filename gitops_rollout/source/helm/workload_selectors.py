@@ -13,16 +13,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.kinds.chart_labels import VERSION_LABELS, version_labels
-from gitops_rollout.kinds.values import without
-from gitops_rollout.semantics.paths import find_fields
+from gitops_rollout.api.semantics.paths import find_fields
 from gitops_rollout.source.duplicates import GroupedDocuments
 from gitops_rollout.source.helm.version_selectors import SELECTOR_WARNING, rewrite_selectors
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import LoadContent
+from gitops_rollout.workloads.chart_labels import VERSION_LABELS, version_labels
+from gitops_rollout.workloads.values import without
 
 _CONTROLLER_DOMAINS = ("volcano.sh", "nvidia.com")
 _NEEDS_VERSION = (

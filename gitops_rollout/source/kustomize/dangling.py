@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterator, Sequence
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.revision.references import produced_kind
 from gitops_rollout.source.cached_parser import ParsedBuild
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.kustomize.references import workload_references
 from gitops_rollout.source.kustomize.renames import OpenReference, scope_of
+from gitops_rollout.workloads.changes.references import produced_kind
 
 
 def warn_of_dangling_names(

@@ -13,13 +13,13 @@ from functools import cached_property
 from itertools import chain
 from zlib import crc32
 
+from gitops_rollout.api.documents.alias_limits import find_alias_overflow
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Document, Limits, iter_strings, load
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.cache.content_cache import Cache, MemoryCache
-from gitops_rollout.documents.alias_limits import find_alias_overflow
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, Limits, iter_strings, load
-from gitops_rollout.ports import Entry, Trees
+from gitops_rollout.infra.cache.content_cache import Cache, MemoryCache
+from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.kustomize.inputs import InputFile, InputFinder

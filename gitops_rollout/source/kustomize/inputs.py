@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from gitops_rollout import __version__
-from gitops_rollout.cache.content_cache import Cache
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.ports import SUBMODULE, Entry, Trees
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.infra.cache.content_cache import Cache
+from gitops_rollout.infra.ports import SUBMODULE, Entry, Trees
 from gitops_rollout.source.classify.classification import CACHE_FORMAT
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_within, parent_folder
 from gitops_rollout.source.kustomize.kustomization_file import (

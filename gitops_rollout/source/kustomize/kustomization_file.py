@@ -16,10 +16,10 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
 
 # Field names are case-folded, because kustomize accepts any case.
 _RESOURCE_FIELDS = ("resources", "bases", "components")

@@ -9,17 +9,17 @@ from typing import Literal
 from pydantic import Field, ValidationError
 
 from gitops_rollout.api.base_model import DocumentModel
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Document, Limits, iter_strings
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.budget import TooLarge
+from gitops_rollout.api.semantics.flux_variables import Variables, has_expressions, is_exempt, mark_for_flux
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.validation import validation_problems
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, Limits, iter_strings
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.semantics.budget import TooLarge
-from gitops_rollout.semantics.flux_variables import Variables, has_expressions, is_exempt, mark_for_flux
-from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.kustomize.kustomization_file import Kustomization, NotBuilt, load_values
 
 POST_BUILD = "gitops-rollout.io/post-build"

@@ -9,8 +9,8 @@ from gitops_rollout.api.kind_names import names_kind
 from gitops_rollout.api.policy import probe_requests
 from gitops_rollout.api.policy.gateway import ROUTE_GROUPS, SERVICE_ROUTE
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
-from gitops_rollout.kinds.registry import KINDS, kind_named
-from gitops_rollout.kinds.revision.references import find_references
+from gitops_rollout.workloads.changes.references import find_references
+from gitops_rollout.workloads.registry import KINDS, kind_named
 
 type Location = tuple[str | int, ...]
 """The keys and list indexes that lead to a value."""

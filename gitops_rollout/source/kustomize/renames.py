@@ -13,16 +13,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple, dataclass, field, replace
 from itertools import takewhile
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import Document, Limits, load
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import SERVICE_ROUTE
 from gitops_rollout.api.policy.parsing import GROUP
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import Document, Limits, load
-from gitops_rollout.kinds.registry import exposure_of
-from gitops_rollout.kinds.revision.references import produced_kind, produced_object
-from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.semantics.sops import is_encrypted
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.classify.cluster_scoped_kinds import CLUSTER_SCOPED
 from gitops_rollout.source.items import ItemCategory
@@ -37,6 +34,9 @@ from gitops_rollout.source.kustomize.references import (
     workload_references,
 )
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
+from gitops_rollout.workloads.changes.references import produced_kind, produced_object
+from gitops_rollout.workloads.registry import exposure_of
+from gitops_rollout.workloads.revisions.record import NO_INJECTION
 
 _TRACE = "gitopsRolloutTrace"
 _TRACE_TRANSFORMER: Object = {

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from shutil import which
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, sequence
 from gitops_rollout.api.text.masking import mask_text
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.source.confined_process import identify_binary, run_confined
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt, dump_values
 

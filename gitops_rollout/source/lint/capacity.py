@@ -7,8 +7,8 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.rollout.strategies.parallel.downtime import find_workers
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.strategies.parallel.downtime import find_workers
+from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.fields import FIELD_INEFFECTIVE
 from gitops_rollout.source.lint.steps import StepForecast
 

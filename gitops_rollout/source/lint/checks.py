@@ -14,11 +14,11 @@ from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicyFields, Proof, Step
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.rollout.state.metric_subjects import subject_of_spec, why_unusable
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.state.metric_subjects import subject_of_spec, why_unusable
+from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.queries import why_cannot_fail
 from gitops_rollout.source.lint.steps import StepForecast
-from gitops_rollout.traffic.kthena.selection import needs_prefill_partner
+from gitops_rollout.workloads.routes.kthena.selection import needs_prefill_partner
 
 _INEFFECTIVE = "CHECK_INEFFECTIVE"
 _NEEDLESS_MANUAL_PROOF = (

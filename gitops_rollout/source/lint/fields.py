@@ -30,11 +30,11 @@ from gitops_rollout.api.policy.strategy import UNLIMITED, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.steps import StepForecast
-from gitops_rollout.traffic.step_traffic import with_default_traffic
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.routes.step_traffic import with_default_traffic
 
 FIELD_INEFFECTIVE = "FIELD_INEFFECTIVE"
 

@@ -13,16 +13,16 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
-from gitops_rollout.kinds.modelserving import schema as modelserving
-from gitops_rollout.kinds.modelserving.manifest import ServingManifest
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name, worker_count
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import list_exporters, workload_ref
-from gitops_rollout.kinds.revision.model_weights import list_programs
-from gitops_rollout.kinds.values import read_count
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.source.lint.steps import StepForecast
+from gitops_rollout.workloads.changes.model_weights import list_programs
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
+from gitops_rollout.workloads.modelserving import schema as modelserving
+from gitops_rollout.workloads.modelserving.manifest import ServingManifest
+from gitops_rollout.workloads.modelserving.revision.canonical_form import role_name, worker_count
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import list_exporters, workload_ref
+from gitops_rollout.workloads.values import read_count
 
 _KUBERNETES_GRACE, _DYNAMO_GRACE = 30, 60
 """The default `terminationGracePeriodSeconds`."""

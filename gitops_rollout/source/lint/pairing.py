@@ -2,25 +2,25 @@
 
 from collections.abc import Collection, Iterator
 
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.json_values import mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import iter_strings
-from gitops_rollout.kinds.modelserving.observation.metrics import PHASE_LABEL, PREPARING_PHASES
-from gitops_rollout.kinds.modelserving.observation.pod_labels import GROUP_LABEL, REVISION_LABELS
-from gitops_rollout.kinds.observation.ports import list_client_ports
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.revision.history import REVISION_LABEL
 from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.traffic.kthena import selection
-from gitops_rollout.traffic.kthena.objects import pd_group
-from gitops_rollout.traffic.neighbours import Neighbours, backend_selector
-from gitops_rollout.traffic.objects import route_backends
-from gitops_rollout.traffic.pool_roles import Roles
+from gitops_rollout.workloads.modelserving.observation.metrics import PHASE_LABEL, PREPARING_PHASES
+from gitops_rollout.workloads.modelserving.observation.pod_labels import GROUP_LABEL, REVISION_LABELS
+from gitops_rollout.workloads.observation.ports import list_client_ports
+from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.revisions.history import REVISION_LABEL
+from gitops_rollout.workloads.routes.kthena import selection
+from gitops_rollout.workloads.routes.kthena.objects import pd_group
+from gitops_rollout.workloads.routes.neighbours import Neighbours, backend_selector
+from gitops_rollout.workloads.routes.objects import route_backends
+from gitops_rollout.workloads.routes.pool_roles import Roles
 
 PAIRS_MIXED = "PAIRS_MIXED"
 _ONE_REVISION_KEYS = frozenset({GROUP_LABEL, REVISION_LABEL, *REVISION_LABELS})

@@ -13,18 +13,18 @@ from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.skipped_steps import describe_losses
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import workload_ref
-from gitops_rollout.rollout.phases.notes import (
+from gitops_rollout.planner.phases.notes import (
     NO_AFFINITY_MESSAGE,
     STEPS_COLLAPSE_MESSAGE,
     unsupported_affinity_fields,
 )
-from gitops_rollout.rollout.phases.source_spec import image_updates
+from gitops_rollout.planner.phases.source_spec import image_updates
 from gitops_rollout.source.lint.capacity import capacity_warnings
 from gitops_rollout.source.lint.checks import LintContext, check_warnings, document_warnings
 from gitops_rollout.source.lint.steps import StepForecast, step_warnings, why_one_step
 from gitops_rollout.source.lint.timeouts import warn_of_dropped_timeouts
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import workload_ref
 
 
 def unsupported_policy_warnings(policy: Policy, kind: Kind, controls: Object) -> Iterator[Problem]:

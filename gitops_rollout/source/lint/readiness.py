@@ -9,11 +9,11 @@ from gitops_rollout.api.json_values import Json, at, sequence
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.kinds.accelerators import uses_accelerator
-from gitops_rollout.kinds.modelserving import schema as modelserving
-from gitops_rollout.kinds.modelserving.manifest import ServingManifest
-from gitops_rollout.kinds.modelserving.revision.canonical_form import role_name
-from gitops_rollout.kinds.registry import kind_named, workload_ref
+from gitops_rollout.workloads.accelerators import uses_accelerator
+from gitops_rollout.workloads.modelserving import schema as modelserving
+from gitops_rollout.workloads.modelserving.manifest import ServingManifest
+from gitops_rollout.workloads.modelserving.revision.canonical_form import role_name
+from gitops_rollout.workloads.registry import kind_named, workload_ref
 
 
 def warn_of_missing_probe(spec: Spec) -> Iterator[Problem]:

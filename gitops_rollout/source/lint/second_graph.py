@@ -7,14 +7,14 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.dynamograph.kind import DynamoGraphKind
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
-from gitops_rollout.kinds.dynamograph.schema import KIND as GRAPH
-from gitops_rollout.kinds.dynamograph.validation import second_graph
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.source.lint.side_by_side import describe_obstacles
 from gitops_rollout.source.lint.steps import StepForecast
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
+from gitops_rollout.workloads.dynamograph.schema import KIND as GRAPH
+from gitops_rollout.workloads.dynamograph.validation import second_graph
+from gitops_rollout.workloads.registry import workload_ref
 
 
 def warn_of_second_graph(source: Source, key: WorkloadKey, policy: Policy) -> Iterator[Problem]:

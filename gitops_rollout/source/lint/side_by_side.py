@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.kinds.observation.pod_labels import PodLabels
-from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
-from gitops_rollout.revision.record import NO_INJECTION
-from gitops_rollout.rollout.strategies.parallel.downtime import find_workers
+from gitops_rollout.planner.strategies.parallel.downtime import find_workers
 from gitops_rollout.source.lint.capacity import NO_SURGE, WITH_DOWNTIME
 from gitops_rollout.source.lint.steps import StepForecast
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
+from gitops_rollout.workloads.pod_sets import PodSet, list_pod_sets
+from gitops_rollout.workloads.revisions.record import NO_INJECTION
 
 _HOSTNAME = "kubernetes.io/hostname"
 _RECREATE = (

@@ -18,12 +18,12 @@ from gitops_rollout.api.policy.skipped_steps import describe_losses
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.rollout.state.partition_math import ReplicaBounds, build_stages
-from gitops_rollout.rollout.strategies.parallel.downtime import may_stop_stable
-from gitops_rollout.rollout.strategies.parallel.sizing import cluster_scaled_components
-from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.rollout.traffic.routing import ReplicaSplit
+from gitops_rollout.planner.state.partition_math import ReplicaBounds, build_stages
+from gitops_rollout.planner.strategies.parallel.downtime import may_stop_stable
+from gitops_rollout.planner.strategies.parallel.sizing import cluster_scaled_components
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.planner.traffic.routing import ReplicaSplit
+from gitops_rollout.workloads.protocol import Kind
 
 _WHOLE_GRAPH = (
     "under strategy Whole, the default, the operator updates the whole graph. For steps, write strategy: "

@@ -8,8 +8,8 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.merge import PolicyDocument
 from gitops_rollout.api.policy.policy import TIMEOUT_FIELDS
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.traffic.neighbours import Neighbours
-from gitops_rollout.traffic.route_input import RouteInput
+from gitops_rollout.workloads.routes.neighbours import Neighbours
+from gitops_rollout.workloads.routes.route_input import RouteInput
 
 _TIMEOUT_POLICIES = {
     "envoy-gateway": ("BackendTrafficPolicy", ("spec", "timeout", "http", "requestTimeout")),

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import yaml
 
+from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.errors import RolloutError
-from gitops_rollout.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo
 from tests.abort.faults import small_disk
 from tests.cluster.support.service_route import commit_objects, new_stage

@@ -5,8 +5,8 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.rollout.state.emergency_stop import MARK
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.planner.state.emergency_stop import MARK
+from gitops_rollout.planner.state.timestamps import parse_timestamp
 from tests.abort.outage.canary import BAD, OLD, ROUTES_UNDER_TEST, list_printed, run_printed
 
 pytestmark = pytest.mark.slow

@@ -1,10 +1,10 @@
 """Build, parse and merge policy documents."""
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy, read_rollout
 from gitops_rollout.api.policy.policy import PolicyFields
-from gitops_rollout.documents.load import Limits, load
 
 KINDS = {"dgd": "DynamoGraphDeployment"}
 

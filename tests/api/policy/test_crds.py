@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.crds import build_crds
 from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
-from gitops_rollout.documents.emit import emit
 from tests.api.policy.crd_schemas import BY_KIND, schema, valid
 
 FOLDER = Path(__file__).parents[3] / "manifests" / "crds"

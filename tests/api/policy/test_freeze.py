@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Closure, Freeze, Window, current_closure, next_closing_time
 from gitops_rollout.api.policy.calendar_schema import read_freeze
-from gitops_rollout.documents.load import Limits, load
 
 ALWAYS = Freeze("always")
 

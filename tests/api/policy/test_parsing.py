@@ -4,12 +4,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.policy import GateMode, PolicyFields, StepFields
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.load import Limits, load
 
 KINDS = {"ms": "ModelServing", "modelserving": "ModelServing"}
 

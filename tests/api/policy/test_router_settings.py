@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Policy, Proof
@@ -17,7 +18,6 @@ from gitops_rollout.api.policy.router_settings import (
     RouterMode,
     RouterSettings,
 )
-from gitops_rollout.documents.load import Limits, load
 from tests.api.policy.documents import KINDS, document, merged, rollout
 
 MANAGEMENT_API = "{mode: ManagementAPI, port: 9090, auth: {tokenFile: chat-token}}"

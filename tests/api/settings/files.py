@@ -1,8 +1,8 @@
 """Build and parse settings files."""
 
+from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import Settings
-from gitops_rollout.documents.load import Limits, load
 
 
 def parse_settings(text: str) -> Settings:

@@ -2,10 +2,10 @@
 
 import pytest
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeSettings, GitHubApp, Secret
-from gitops_rollout.errors import BadSettings
 
 WEB = "https://git.example.com/platform/rollouts.git"
 

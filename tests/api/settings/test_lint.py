@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.project.checkout import ROOT
 
 HTTPS = {"url": "https://git.example.com/team/rollouts"}

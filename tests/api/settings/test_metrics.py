@@ -2,8 +2,8 @@
 
 import pytest
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.settings.settings import MetricsSettings, Secret
-from gitops_rollout.errors import BadSettings
 from tests.api.settings.files import parse_settings, pipeline_yaml
 
 

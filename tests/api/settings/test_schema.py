@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.settings.schema import read_settings, settings_from_urls
 from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits, Secret
-from gitops_rollout.documents.load import Limits
-from gitops_rollout.errors import BadSettings
 from tests.api.settings.files import parse_settings, pipeline_yaml
 
 SMALLEST = "pipelines: [{source: {url: /git/specs.git}, output: {url: /git/output.git}}]"

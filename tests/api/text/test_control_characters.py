@@ -12,15 +12,15 @@ from gitops_rollout.api.settings.settings import NotificationFormat
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows
-from gitops_rollout.gates.text.context import GateContext
-from gitops_rollout.gates.text.message_layout import render_gate_message
 from gitops_rollout.output.commit_message import CommitOrigin, commit_message, read_trailers
+from gitops_rollout.output.gates.text.context import GateContext
+from gitops_rollout.output.gates.text.message_layout import render_gate_message
 from gitops_rollout.output.render.diff_text import problem_item
-from gitops_rollout.report.pass_log import JsonLogFormatter, TextLogFormatter
+from gitops_rollout.reconcile.report.pass_log import JsonLogFormatter, TextLogFormatter
 from gitops_rollout.service.notifications.messages import FailureNotification, encode_message
 from tests.cli.shell import run
+from tests.planner.support.stage import Stage, groups, steps
 from tests.reconcile.support.world import key
-from tests.rollout.support.stage import Stage, groups, steps
 
 CONTROLS = [
     "\x00",

@@ -20,7 +20,7 @@ from dataclasses import replace
 from itertools import product
 from statistics import median
 
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer
 from tests.bench.traffic.engine import Model
 from tests.bench.traffic.rollout import Candidate, Fault, Rollout, Service
 

@@ -17,17 +17,17 @@ from statistics import median
 
 import yaml
 
-from gitops_rollout.analysis.observer import MetricsObserver
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.onboarding.proposal.capacity import _fit_step
-from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.onboarding.proposal.steps import weighted_steps
-from gitops_rollout.rollout.state.facts import Answer, FactType
-from gitops_rollout.simulate.invariants.liveness import Liveness
-from gitops_rollout.simulate.world import NOON
+from gitops_rollout.checks.metrics.observer import MetricsObserver
+from gitops_rollout.planner.state.facts import Answer, FactType
+from gitops_rollout.preview.simulate.invariants.liveness import Liveness
+from gitops_rollout.preview.simulate.world import NOON
+from gitops_rollout.setup.proposal.capacity import _fit_step
+from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.setup.proposal.steps import weighted_steps
 from tests.bench.traffic.__main__ import CANDIDATES, FIRST_SEED, list_services
 from tests.bench.traffic.rollout import Outcome, Rollout
-from tests.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, prepare
+from tests.preview.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, prepare
 
 BUDGETS = {"no spare GPU": (NO_SURGE, 0), "one spare replica": (SURGE_ONE, 1), "downtime": (DOWNTIME, 0)}
 _HISTORY = 3600

@@ -11,21 +11,21 @@ from itertools import count, islice
 from math import inf
 from random import Random
 
-from gitops_rollout.analysis.evaluate import evaluate_check
-from gitops_rollout.analysis.starvation import has_timed_out
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
-from gitops_rollout.onboarding.proposal.checks import Checks
-from gitops_rollout.onboarding.proposal.probe import STRICT_PROBE_CHECK
-from gitops_rollout.onboarding.proposal.steps import weighted_steps
-from gitops_rollout.probe.judge import run_probe
-from gitops_rollout.probe.load_requests import run_load
-from gitops_rollout.probe.replies import Ending, Pair, Reply
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.rollout.state.metric_window import Soak
+from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.checks.metrics.starvation import has_timed_out
+from gitops_rollout.checks.probe.judge import run_probe
+from gitops_rollout.checks.probe.load_requests import run_load
+from gitops_rollout.checks.probe.replies import Ending, Pair, Reply
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.metric_window import Soak
+from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.setup.proposal.probe import STRICT_PROBE_CHECK
+from gitops_rollout.setup.proposal.steps import weighted_steps
 from tests.bench.checks import SUBJECT
 from tests.bench.traffic import requests
 from tests.bench.traffic.engine import Model, Pod, Speed

@@ -7,8 +7,8 @@ from functools import lru_cache
 from itertools import accumulate
 from math import inf
 
-from gitops_rollout.analysis.counts import Counts
-from gitops_rollout.ports import Series
+from gitops_rollout.checks.metrics.counts import Counts
+from gitops_rollout.infra.ports import Series
 
 SCRAPE = 15
 TTFT_EDGES = (0.001, 0.005, 0.01, 0.02, 0.04, 0.06, 0.08, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 20, 40)

@@ -13,11 +13,11 @@ from tests.cli.shell import Team, create_team, run
 from tests.cli.support.additional_kind import CHAT, leader_worker_set
 from tests.forge.support import team as forge_team
 from tests.forge.support.fake_testbeds import on_github
-from tests.kinds.leader_worker_set import LEADER_WORKER_SET, NAME
-from tests.kinds.registration import registered
 from tests.reconcile.support.specs import config, policy
 from tests.reconcile.support.world import NOON, codes
 from tests.upgrade.recordings import create_stage
+from tests.workloads.leader_worker_set import LEADER_WORKER_SET, NAME
+from tests.workloads.registration import registered
 
 pytestmark = pytest.mark.slow
 

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from tests.cli.shell import run
-from tests.kinds.dynamograph.manifests import component, frontend, graph
-from tests.kinds.modelserving.manifests import pod
 from tests.project.checkout import ROOT
+from tests.workloads.dynamograph.manifests import component, frontend, graph
+from tests.workloads.modelserving.manifests import pod
 
 
 def write_graph(place: Path, image: str, strategy: str) -> Path:

@@ -8,12 +8,12 @@ import pytest
 from gitops_rollout.api.policy.checks_schema import CheckModel
 from gitops_rollout.api.policy.merge import merge_documents
 from gitops_rollout.api.policy.parsing import read_rollout
-from gitops_rollout.diff.policies import compare_policies
-from gitops_rollout.diff.read_side import NO_PIPELINE, read_side
-from gitops_rollout.diff.workloads import compare_workloads
 from gitops_rollout.forge.previews.simulation import simulate_rollout
-from gitops_rollout.kinds.registry import KINDS
 from gitops_rollout.output.render.diff_text import change_line
+from gitops_rollout.preview.diff.policies import compare_policies
+from gitops_rollout.preview.diff.read_side import NO_PIPELINE, read_side
+from gitops_rollout.preview.diff.workloads import compare_workloads
+from gitops_rollout.workloads.registry import KINDS
 from tests.api.policy.field_values import EXAMPLES, NOT_MERGED, PROPERTIES, values_of
 from tests.cli.shell import run
 from tests.reconcile.support.specs import policy, routed, serving

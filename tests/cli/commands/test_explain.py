@@ -7,7 +7,7 @@ import yaml
 
 from docs.generators.codes import ALERTS_DATA, render_alerts
 from gitops_rollout.api.codes import load_explanations, load_topics
-from gitops_rollout.report.reasons import Reason
+from gitops_rollout.reconcile.report.reasons import Reason
 from tests.cli.shell import Team, run
 from tests.project.checkout import ROOT
 

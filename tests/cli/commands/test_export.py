@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
 from tests import gitrepo
 from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.project.checkout import ROOT

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from gitops_rollout.git.local_trees import CommitTree, DiskTree
+from gitops_rollout.infra.git.local_trees import CommitTree, DiskTree
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests import gitrepo
 from tests.cli.shell import run

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.errors import BadSettings
 from tests import gitrepo
 from tests.cli.shell import CommandResult, Team, create_team, run
 from tests.programs import program

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.documents.emit import emit
+from gitops_rollout.api.documents.emit import emit
 from tests import gitrepo
 from tests.cli.shell import Team, run
 from tests.cli.support.router_policies import CONTRACT_ONE_POLICY, CONTRACT_TWO_POLICY
-from tests.rollout.support.router_only import NEW, OLD, OTHERS, graph
+from tests.planner.support.router_only import NEW, OLD, OTHERS, graph
 
 CHAT = ("dgd/chat", "-n", "serving")
 

@@ -4,7 +4,7 @@ import tarfile
 
 import pytest
 
-from gitops_rollout.diff import changed_builds
+from gitops_rollout.preview.diff import changed_builds
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.cli.support.local_files import PLAIN, commit, write

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from gitops_rollout.git.repository import GitRepository
+from gitops_rollout.infra.git.repository import GitRepository
 from tests import gitrepo
 from tests.cli.shell import create_team
 from tests.reconcile.support.specs import config, serving

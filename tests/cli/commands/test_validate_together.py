@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from tests.cli.shell import run
-from tests.onboarding.specs import AUTOSCALER, MODEL_ROUTE, MODEL_SERVER
 from tests.reconcile.support.specs import config, policy, routed, serving
+from tests.setup.specs import AUTOSCALER, MODEL_ROUTE, MODEL_SERVER
 
 
 def rollout(fields):

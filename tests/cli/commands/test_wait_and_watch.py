@@ -7,7 +7,7 @@ import pytest
 
 from gitops_rollout.cli.commands import status
 from gitops_rollout.cli.selected import SelectedPipeline
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
 from tests.cli.shell import Team, start_process
 from tests.reconcile.support.specs import serving
 from tests.service.dashboard_server import team_settings

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 from docs.generators.codes import PAGE, render_page
-from gitops_rollout import errors
+from gitops_rollout.api import errors
 from gitops_rollout.api.codes import load_topics
 from gitops_rollout.api.impact import Verdict
 from tests.project.checkout import ROOT
@@ -35,11 +35,11 @@ NOT_CODES = {
     *("SGLANG_HICACHE_MOONCAKE_CONFIG_PATH", "SGLANG_HICACHE_FILE_BACKEND_STORAGE_DIR"),
 }  # fmt: skip
 WITHOUT_CODES = (
-    "git/",
-    "net/",
+    "infra/git/",
+    "infra/net/",
     "forge/providers/",
     "cluster/client/",
-    "onboarding/deploy/",
+    "setup/deploy/",
 )
 """Packages whose upper-case strings are Python names, environment variables or words of a protocol."""
 

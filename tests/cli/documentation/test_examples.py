@@ -15,13 +15,13 @@ import pytest
 
 from docs.generators.picture import PICTURE, render_picture
 from gitops_rollout.cluster.observe.sync_status import SYNCED, compare_with_live
-from gitops_rollout.rollout import route_sync
+from gitops_rollout.planner import route_sync
 from tests import programs
 from tests.cli.shell import BIN, Team, create_team
 from tests.cli.support.builds import build_every_commit
+from tests.planner.support.graphs import ALL_GATES as GRAPH_GATES
+from tests.planner.support.routed import ALL_GATES
 from tests.project.checkout import ROOT
-from tests.rollout.support.graphs import ALL_GATES as GRAPH_GATES
-from tests.rollout.support.routed import ALL_GATES
 from tests.servers.api_server import Answer, ApiServer
 from tests.servers.crds import DYNAMO, KTHENA, MODEL_ROUTES, PLURALS, ROUTES, install_crds
 

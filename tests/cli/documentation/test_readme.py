@@ -1,7 +1,7 @@
 """The README's policy for a Deployment leads to the pull request that it quotes."""
 
-from gitops_rollout.gates.metadata import GateBranch, parse_gate_metadata
-from gitops_rollout.gates.text.pull_request_body import render_pull_request
+from gitops_rollout.output.gates.metadata import GateBranch, parse_gate_metadata
+from gitops_rollout.output.gates.text.pull_request_body import render_pull_request
 from tests import gitrepo
 from tests.manual.guide import read_blocks
 from tests.project.checkout import ROOT

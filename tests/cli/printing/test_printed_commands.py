@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.printed_commands import complete_text
+from gitops_rollout.reconcile.report.printed_commands import complete_text
 from tests import gitrepo
 from tests.cli.shell import Team, run
 from tests.cli.support.printed_commands import (

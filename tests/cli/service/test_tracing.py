@@ -69,7 +69,8 @@ def test_collector_receives_a_span_per_pass_with_git_calls_as_children(
 
 def test_opentelemetry_is_not_imported_without_a_collector() -> None:
     program = (
-        "import sys; from gitops_rollout.net import tracing; tracing.start_tracing()(); print(*sys.modules)"
+        "import sys; from gitops_rollout.infra.net import tracing; "
+        "tracing.start_tracing()(); print(*sys.modules)"
     )
     result = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True, env={}

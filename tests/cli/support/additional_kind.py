@@ -1,6 +1,6 @@
 """A LeaderWorkerSet manifest, as an example of a kind that a user registers."""
 
-from tests.kinds.leader_worker_set import GROUP, NAME
+from tests.workloads.leader_worker_set import GROUP, NAME
 
 CHAT = ("lws/chat", "-n", "serving")
 

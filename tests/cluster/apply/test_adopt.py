@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gitops_rollout.errors import ClusterUnavailable
+from gitops_rollout.api.errors import ClusterUnavailable
 from tests import gitrepo
 from tests.cli.support.builds import build_every_commit
 from tests.cli.support.rollouts import LEGACY_HISTORY

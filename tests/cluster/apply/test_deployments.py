@@ -4,8 +4,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.impact import Verdict
-from gitops_rollout.kinds.deployment.kind import DEPLOYMENT
-from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.workloads.deployment.kind import DEPLOYMENT
+from gitops_rollout.workloads.rendering.injection import Injection
 from tests.cluster.support.service_route import new_stage
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import rollout, service

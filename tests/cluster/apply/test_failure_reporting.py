@@ -8,9 +8,9 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.pipeline.settings_file import load_settings
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
+from gitops_rollout.service.pipeline.runner import open_pipeline
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.cluster.support.applying import ADMISSION, MERGE, create_applying_pipeline
 from tests.reconcile.support.specs import serving
 from tests.servers.api_server import UNPRIVILEGED_TOKEN, wait_until

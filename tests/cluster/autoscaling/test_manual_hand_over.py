@@ -6,7 +6,7 @@ import re
 import pytest
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, WORKLOAD
 from tests.cluster.support.applying import create_applying_pipeline
 from tests.cluster.support.stage import Stage

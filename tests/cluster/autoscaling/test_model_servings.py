@@ -2,7 +2,7 @@
 
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.autoscaling.scenario import COUNTED_WORKLOAD, HPA, NEW, OLD, WORKLOAD
 from tests.servers.autoscaling import HPAS
 

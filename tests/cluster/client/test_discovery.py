@@ -5,9 +5,9 @@ from contextlib import closing
 
 import pytest
 
+from gitops_rollout.api.errors import NotServed
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.reader import KubernetesCluster
-from gitops_rollout.errors import NotServed
 from tests.manual.clusters import define_kind
 
 

@@ -7,8 +7,8 @@ import pytest
 from kubernetes.client.rest import ApiException
 from kubernetes.dynamic.exceptions import api_exception
 
+from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.cluster.client.reader import KubernetesDryRun
-from gitops_rollout.errors import ClusterUnavailable, NotReadable
 
 MANIFEST = {"apiVersion": "example.com/v1", "kind": "Model", "metadata": {"name": "chat", "namespace": "a"}}
 

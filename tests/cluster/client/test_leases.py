@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.leases import KubernetesLeases
 from gitops_rollout.cluster.client.shared_state import ConfigMapStore
-from gitops_rollout.errors import ClusterUnavailable
 from gitops_rollout.service.sharding import LEASE_SECONDS, RENEW_SECONDS, ReplicaMembership
 from tests.cluster.support.fleet import start_fleet
 from tests.cluster.support.installation import OURS, install, service_account_token

@@ -8,11 +8,11 @@ from pathlib import Path
 from queue import Queue
 from typing import Any
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.watch import KubernetesWatch
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.service.cluster_watches import ClusterWatch
 from tests.servers.api_server import ApiServer, wait_until
 

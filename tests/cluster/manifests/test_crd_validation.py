@@ -7,8 +7,8 @@ import yaml
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import mapping
-from gitops_rollout.kinds.registry import known_kinds
-from gitops_rollout.kinds.rendering.injection import Injection
+from gitops_rollout.workloads.registry import known_kinds
+from gitops_rollout.workloads.rendering.injection import Injection
 from tests.api.spellings import RESPELT_POLICIES, document
 from tests.project.checkout import ROOT
 from tests.servers.api_server import ApiServer

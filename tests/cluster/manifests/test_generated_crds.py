@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from gitops_rollout.semantics.crd_definition import compact_schema
+from gitops_rollout.api.semantics.crd_definition import compact_schema
 from tests.programs import program
 from tests.project.checkout import ROOT, checkout_files, path_id
 from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, MODEL_ROUTES, NEXT_KTHENA, ROUTES, read_crd
@@ -30,7 +30,7 @@ def nest(nodes):
     return nodes[-1]
 
 
-@pytest.mark.parametrize("path", checkout_files("gitops_rollout/kinds/*/crd-*.json"), ids=path_id)
+@pytest.mark.parametrize("path", checkout_files("gitops_rollout/workloads/*/crd-*.json"), ids=path_id)
 def test_expanding_a_bundled_schema_loses_nothing(path):
     bundled = path.read_text("utf-8")
     assert nest(json.loads(compact_schema(expand_schema(bundled)))) == nest(json.loads(bundled))

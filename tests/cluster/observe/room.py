@@ -4,8 +4,8 @@ import yaml
 
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.room.forecast import forecast_room
-from gitops_rollout.kinds.registry import kind_named
-from tests.traffic.kthena.files import EXAMPLE
+from gitops_rollout.workloads.registry import kind_named
+from tests.workloads.routes.kthena.files import EXAMPLE
 
 GPU = "nvidia.com/gpu"
 LABELS = "modelserving.volcano.sh"

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.kinds.registry import kind_named
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
+from gitops_rollout.workloads.registry import kind_named
 from tests.cli.shell import create_team
 from tests.cluster.support.stage import Stage
 from tests.reconcile.support.specs import serving

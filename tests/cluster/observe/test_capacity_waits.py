@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.cluster.client.reader import trim_pod
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.rollout.state.inputs import Command
-from gitops_rollout.simulate.cluster.api_view import ApiView
-from gitops_rollout.simulate.source import AFTER, SimulatedSource
-from tests.simulate.support.full_cluster import KINDS, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.preview.simulate.cluster.api_view import ApiView
+from gitops_rollout.preview.simulate.source import AFTER, SimulatedSource
+from tests.preview.simulate.support.full_cluster import KINDS, NO_SURGE, SURGE_ONE, gpu_source, play, prepare
 
 pytestmark = pytest.mark.slow
 

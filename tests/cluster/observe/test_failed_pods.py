@@ -9,7 +9,7 @@ from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.pod_evidence import choose_output, gather_evidence
 from gitops_rollout.cluster.observe.replicas.pod_causes import find_start_error, last_warning
 from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
-from gitops_rollout.rollout.phases.observation.replacements import describe_watched, watch_pods
+from gitops_rollout.planner.phases.observation.replacements import describe_watched, watch_pods
 
 KEY = WorkloadKey("serving", "ModelServing", "chat")
 NOW = datetime(2026, 1, 5, 13, tzinfo=UTC)

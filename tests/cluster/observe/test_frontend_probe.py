@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.reader import KubernetesCluster
-from gitops_rollout.errors import NotReadable
-from gitops_rollout.kinds.dynamograph.observation.frontend_readiness import (
+from gitops_rollout.workloads.dynamograph.observation.frontend_readiness import (
     FRONTEND_PORT,
     why_frontend_cannot_serve,
 )
-from gitops_rollout.kinds.observation.observer import ExpectedModels
+from gitops_rollout.workloads.observation.observer import ExpectedModels
 from tests.servers.api_server import ApiServer
 from tests.servers.frontend import Frontend, Worker
 from tests.servers.kthena import MERGE

@@ -1,10 +1,10 @@
 """Test when an HTTPRoute counts as accepted by Kthena's router, which writes no status."""
 
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.observe.traffic.kthena_router import check_pods_served
-from gitops_rollout.cluster.observe.traffic.route_acceptance import check_route_accepted
-from gitops_rollout.rollout.state.facts import Answer
-from gitops_rollout.traffic.kthena.objects import RouterObjects
+from gitops_rollout.cluster.observe.routing.kthena_router import check_pods_served
+from gitops_rollout.cluster.observe.routing.route_acceptance import check_route_accepted
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.workloads.routes.kthena.objects import RouterObjects
 
 PARENTS = [{"name": "default"}]
 METADATA = {"name": "chat", "namespace": "serving", "labels": {"app": "chat"}}

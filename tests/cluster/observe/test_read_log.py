@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from gitops_rollout.api.errors import NotReadable, NotServed
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS, BatchedCluster
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import NotReadable, NotServed
-from gitops_rollout.pipeline.connections import open_cluster
+from gitops_rollout.service.pipeline.connections import open_cluster
 
 
 @pytest.mark.parametrize("count", [4, MAX_SINGLE_REQUESTS + 1], ids=["singly", "listed"])

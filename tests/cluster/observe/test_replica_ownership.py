@@ -3,7 +3,7 @@
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer
 
 SEQ: Json = {"f:annotations": {"f:gitops-rollout.io/seq": {}}}
 

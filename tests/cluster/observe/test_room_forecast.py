@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.cluster.observe.room.node_autoscalers import NodeAutoscalers
-from gitops_rollout.rollout.state.room import RoomForecast
+from gitops_rollout.planner.state.room import RoomForecast
 from tests.cluster.observe.room import GPU, PaperCluster
 
 TAINT = {"key": "dedicated", "effect": "NoSchedule"}

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
-from gitops_rollout.cluster.observe.traffic.route_acceptance import check_route_accepted
-from gitops_rollout.rollout.state.facts import Answer, Finding
+from gitops_rollout.cluster.observe.routing.route_acceptance import check_route_accepted
+from gitops_rollout.planner.state.facts import Answer, Finding
 
 PARENT = {"name": "edge", "namespace": "infra"}
 OURS = "example.com/gateway-controller"

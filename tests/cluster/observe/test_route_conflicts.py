@@ -4,8 +4,8 @@ from typing import Any
 
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.cluster.observe.read_results import Unreadable
-from gitops_rollout.cluster.observe.traffic.route_conflicts import check_route_uncontested
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.cluster.observe.routing.route_conflicts import check_route_uncontested
+from gitops_rollout.planner.state.facts import Answer
 
 PARENT: Any = {"name": "edge", "namespace": "infra"}
 

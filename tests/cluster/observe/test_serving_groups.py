@@ -2,10 +2,10 @@
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
-from gitops_rollout.kinds.modelserving.kind import MODEL_SERVING
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import NO_INJECTION, Revision
-from gitops_rollout.rollout.state.model import Accepted, Identity, Since, State
+from gitops_rollout.planner.state.model import Accepted, Identity, Since, State
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import NO_INJECTION, Revision
 
 LABELS = "modelserving.volcano.sh"
 

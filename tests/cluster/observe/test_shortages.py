@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from gitops_rollout.cluster.observe.room.causes import CauseFinder
-from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.planner.state.room import Shortage
 from tests.cluster.observe.room import GPU, PaperCluster
 
 NOW = datetime(2026, 1, 1, 12, tzinfo=UTC)

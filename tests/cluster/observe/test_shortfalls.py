@@ -3,10 +3,10 @@
 from types import SimpleNamespace
 
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.rollout.state.facts import Fact, FactType
-from gitops_rollout.simulate.cluster.api_view import ApiView
-from tests.simulate.support.full_cluster import SURGE_ONE, gpu_source, prepare
+from gitops_rollout.planner.state.facts import Fact, FactType
+from gitops_rollout.preview.simulate.cluster.api_view import ApiView
+from gitops_rollout.workloads.values import count_pod_gpus
+from tests.preview.simulate.support.full_cluster import SURGE_ONE, gpu_source, prepare
 
 
 def test_shortfall_names_a_pod_of_its_own_revision():

@@ -18,7 +18,7 @@ from gitops_rollout.cluster.observe.sync_status import (
     unpruned_statuses,
     worst_sync_status,
 )
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer
 from tests.drawn import drawn
 
 SCALARS = st.none() | st.booleans() | st.integers() | st.text(max_size=4)

@@ -2,7 +2,7 @@
 
 import yaml
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import Stage
 from tests.servers.kthena import HASH

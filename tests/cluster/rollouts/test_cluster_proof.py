@@ -4,7 +4,7 @@ status.
 
 import socket
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.first_step import NEW, OLD, run_first_step
 from tests.cluster.support.stage import Stage
 

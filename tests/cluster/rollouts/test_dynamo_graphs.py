@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo as Way
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.graphs import (
     graphs,
     operator,

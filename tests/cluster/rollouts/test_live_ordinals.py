@@ -3,9 +3,9 @@
 import pytest
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.format_version import FORMAT
-from gitops_rollout.rollout.strategies import live_ordinals
+from gitops_rollout.planner.state.format_version import FORMAT
+from gitops_rollout.planner.strategies import live_ordinals
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import KthenaPlayers
 

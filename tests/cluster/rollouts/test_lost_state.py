@@ -3,7 +3,7 @@
 import shutil
 from unittest import mock
 
-from gitops_rollout.kinds.registry import KINDS, KINDS_BY_ALIAS
+from gitops_rollout.workloads.registry import KINDS, KINDS_BY_ALIAS
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import KthenaPlayers

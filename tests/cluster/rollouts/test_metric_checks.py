@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from tests.analysis.support.vllm_history import Minutes, Pod, after_noon
+from tests.checks.metrics.support.vllm_history import Minutes, Pod, after_noon
 from tests.cluster.support.first_step import OLD
 from tests.cluster.support.stage import Stage
 from tests.servers.prometheus import serve

@@ -2,10 +2,10 @@
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.graphs import graphs
 from tests.cluster.support.model_route import start
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
 __all__ = ["graphs"]
 

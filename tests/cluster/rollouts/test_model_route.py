@@ -5,7 +5,7 @@ import pytest
 from tests import gitrepo
 from tests.cluster.support.model_route import run_until, start
 from tests.servers.kthena_router import FAILED
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, RATE_LIMIT, with_spec
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, RATE_LIMIT, with_spec
 
 pytestmark = pytest.mark.slow
 

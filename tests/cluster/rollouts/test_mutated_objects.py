@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.applying import MERGE

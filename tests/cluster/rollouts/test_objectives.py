@@ -6,7 +6,7 @@ import yaml
 from gitops_rollout.api.hold import HoldKind
 from tests.servers.api_server import wait_until
 from tests.servers.crds import PLURALS
-from tests.traffic.pickers.specs import ONE_POOL, objective
+from tests.workloads.routes.pickers.specs import ONE_POOL, objective
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 
 
 def turn(stage, count=3):

@@ -18,8 +18,8 @@ from tests.servers.api_server import ApiServer
 from tests.servers.crds import GATEWAYS, KTHENA, ROUTES, install_crds
 from tests.servers.engine import Engines
 from tests.servers.gateways import GatewayPlayer, create_gateway
-from tests.traffic.pickers import fleet
-from tests.traffic.pickers.specs import PICKER, PLUGINS, ROUTE
+from tests.workloads.routes.pickers import fleet
+from tests.workloads.routes.pickers.specs import PICKER, PLUGINS, ROUTE
 
 
 @dataclass

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo as Way
-from gitops_rollout.kinds.dynamograph.controllers import CONTROLLERS
-from gitops_rollout.pipeline.runner import PipelineRunner
-from gitops_rollout.simulate.controllers.dynamo import DynamoOperator
+from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
+from gitops_rollout.service.pipeline.runner import PipelineRunner
+from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import Stage

@@ -5,8 +5,8 @@ from contextlib import contextmanager
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.service_route import Callers, commit_objects, commit_policy, new_stage
 from tests.cluster.support.stage import KthenaPlayers
 from tests.reconcile.support.services import GRAPH, SERVING, graph, model_serving, service

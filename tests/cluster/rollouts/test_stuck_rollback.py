@@ -2,8 +2,8 @@
 
 import pytest
 
-from gitops_rollout.errors import Refused
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.api.errors import Refused
+from gitops_rollout.reconcile.report.workload_status import status_of
 
 GOOD, BAD, FIXED = "vllm:0.10.1", "vllm:bad", "vllm:fixed"
 

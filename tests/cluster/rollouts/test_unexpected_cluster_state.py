@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from gitops_rollout.output.object_names import change_number_of
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.conftest import stage_example
 from tests.cluster.support.first_step import NEW, OLD, run_first_step

@@ -17,9 +17,9 @@ from gitops_rollout.cluster.apply.branch import BranchApplier
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import ApplyResult
 from gitops_rollout.cluster.client.applier import KubernetesApplier
-from gitops_rollout.git.fast_import import CommitIdentity
-from gitops_rollout.git.remote import Remote
-from gitops_rollout.git.repository import open_repository
+from gitops_rollout.infra.git.fast_import import CommitIdentity
+from gitops_rollout.infra.git.remote import Remote
+from gitops_rollout.infra.git.repository import open_repository
 from gitops_rollout.output.listing import read_output
 from tests import gitrepo
 from tests.cli.shell import BIN, CommandResult, Team, create_team, run

@@ -11,7 +11,7 @@ from tests.cluster.support.installation import OURS, install, service_account_to
 from tests.cluster.support.stage import Stage
 from tests.project.checkout import build_kustomization
 from tests.servers.gateways import GATEWAY, POOLS
-from tests.traffic.pickers.fleet import KTHENA, role, serving
+from tests.workloads.routes.pickers.fleet import KTHENA, role, serving
 
 CONTROLLER = "istio.io/gateway-controller"
 SIDECAR = {

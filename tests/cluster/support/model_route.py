@@ -4,7 +4,7 @@ from tests.cluster.conftest import stage_example
 from tests.cluster.support.stage import KthenaPlayers
 from tests.servers.crds import MODEL_ROUTES, install_crds
 from tests.servers.kthena_router import KthenaRouterPlayer
-from tests.traffic.kthena.files import OLD, with_spec
+from tests.workloads.routes.kthena.files import OLD, with_spec
 
 
 def start(server, folder, files, **pipeline):

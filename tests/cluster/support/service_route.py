@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.kinds.dynamograph.observation.pod_labels import GRAPH_LABEL
+from gitops_rollout.workloads.dynamograph.observation.pod_labels import GRAPH_LABEL
 from tests.cli.shell import create_team
 from tests.cluster.support.stage import Stage
 

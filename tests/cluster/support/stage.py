@@ -20,11 +20,11 @@ import yaml
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
 from tests import gitrepo
 from tests.cli.shell import CommandResult, Team, run
 from tests.cluster.support.installation import service_account_token

@@ -10,8 +10,8 @@ import yaml
 from gitops_rollout.cluster.sync_tools import hand_over
 from tests import gitrepo
 from tests.cli.shell import run
-from tests.onboarding.manifests import deployment, service
 from tests.servers.sync_tools.objects import reference, schemaless_crd, with_metadata
+from tests.setup.manifests import deployment, service
 
 pytestmark = [pytest.mark.real, pytest.mark.slow]
 

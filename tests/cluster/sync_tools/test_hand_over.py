@@ -7,10 +7,10 @@ import subprocess
 import pytest
 import yaml
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.cluster.client.editor import KubernetesEditor
 from gitops_rollout.cluster.sync_tools import hand_over
 from gitops_rollout.cluster.sync_tools.owners import marks_of
-from gitops_rollout.errors import ClusterUnavailable
 from tests.reconcile.support.specs import config, serving
 from tests.servers.sync_tools import argocd
 from tests.servers.sync_tools.objects import reference

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools import edits
 from gitops_rollout.cluster.sync_tools.hand_over import HandOver
@@ -16,7 +17,6 @@ from gitops_rollout.cluster.sync_tools.owners import (
     find_old_owners,
 )
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, OutputSyncers, SyncTools, read_sync_tools
-from gitops_rollout.errors import NotReadable
 from gitops_rollout.output.object_names import ObjectName, name_of
 
 CHAT = ObjectName("workload.serving.volcano.sh", "ModelServing", "serving", "chat")

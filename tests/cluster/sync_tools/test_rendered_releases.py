@@ -7,20 +7,20 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from gitops_rollout.api.semantics.flux_variables import mark_for_flux
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
-from gitops_rollout.cli.doctor.sync_checks import _check_variables
 from gitops_rollout.cluster.sync_tools.hand_over import Survey
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.live_variables import LiveVariables
 from gitops_rollout.cluster.sync_tools.messages import describe_next_step
 from gitops_rollout.cluster.sync_tools.owners import Obstacle, OwnerState, find_old_owners
 from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools
-from gitops_rollout.onboarding.deploy.sync import SyncTool, build_sync_setup
-from gitops_rollout.onboarding.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.output.object_names import ObjectName, name_of
-from gitops_rollout.passthrough.reference_index import key_of
-from gitops_rollout.semantics.flux_variables import mark_for_flux
+from gitops_rollout.setup.deploy.sync import SyncTool, build_sync_setup
+from gitops_rollout.setup.doctor.sync_checks import _check_variables
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import ObjectKey, RenderedOrigin, unreachable_source
+from gitops_rollout.source.passthrough.reference_index import key_of
 
 PIPELINE = Pipeline("default", SourceSettings("specs"), OutputSettings("https://git.example.com/out"))
 CHAT = ("apps", "Deployment")

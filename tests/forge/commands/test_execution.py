@@ -6,14 +6,14 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from gitops_rollout.api.errors import BranchProtected
 from gitops_rollout.api.pull_request import PullRequestState
 from gitops_rollout.api.settings.settings import Secret
-from gitops_rollout.errors import BranchProtected
 from gitops_rollout.forge.commands.client import find_reply, send_command
 from gitops_rollout.forge.commands.comments import ReplyResult, promoted_by, read_replies
 from gitops_rollout.forge.providers import factory
 from gitops_rollout.forge.providers.factory import open_forge
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.forge.support.fakes.http_server import ApiResponse
 from tests.forge.support.gitea_testbed import SCOPES

@@ -2,9 +2,9 @@
 
 import pytest
 
-from gitops_rollout.errors import Refused
+from gitops_rollout.api.errors import Refused
 from gitops_rollout.forge.commands.syntax import command_line, parse_command
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.reconcile.support.world import key
 
 

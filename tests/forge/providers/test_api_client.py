@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers.api_client import ForgeApi
-from gitops_rollout.net.secrets import SecretReader
+from gitops_rollout.infra.net.secrets import SecretReader
 from tests.servers import canned_http
 from tests.servers.canned_http import AnswerServer, Reply
 

@@ -6,6 +6,7 @@ from contextlib import suppress
 
 import pytest
 
+from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.api.pull_request import (
     Comment,
     CommitState,
@@ -14,9 +15,8 @@ from gitops_rollout.api.pull_request import (
     PullRequestState,
 )
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
-from gitops_rollout.errors import ForgeChanged, ForgeRefused, ForgeUnavailable
 from gitops_rollout.forge.providers import factory
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 from tests.servers import canned_http
 from tests.servers.canned_http import AnswerServer, Reply
 

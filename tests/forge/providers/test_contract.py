@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.errors import ForgeChanged
 from gitops_rollout.api.pull_request import (
     CommitState,
     PullRequest,
@@ -13,7 +14,6 @@ from gitops_rollout.api.pull_request import (
     PullRequestState,
     ReviewApproval,
 )
-from gitops_rollout.errors import ForgeChanged
 from tests.forge.support.testbed import MEL, OUTPUT, STRANGER, ForgeTestbed, eventually
 
 GATE = "gitops-rollout/gate/serving/ms-chat/1-25pct-0a1b2c3d"

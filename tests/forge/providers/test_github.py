@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import ForgeUnavailable
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
-from gitops_rollout.errors import ForgeUnavailable
 from gitops_rollout.forge.providers.github import api_url, rest_prefix
 from tests.forge.support.fake_testbeds import GitHubTestbed, on_github
 from tests.forge.support.fakes.http_server import ApiResponse

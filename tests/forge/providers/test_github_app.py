@@ -8,8 +8,8 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from gitops_rollout.api.errors import CredentialsRefused, RemoteUnavailable
 from gitops_rollout.api.settings.settings import GitHubApp
-from gitops_rollout.errors import CredentialsRefused, RemoteUnavailable
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.forge.providers.github_app import AppToken, InstalledApp
 from tests.forge.support.fake_testbeds import BOT, GitHubTestbed, on_github

@@ -4,7 +4,7 @@ back first.
 
 import pytest
 
-from gitops_rollout.errors import ForgeUnavailable
+from gitops_rollout.api.errors import ForgeUnavailable
 from gitops_rollout.forge.providers.rate_limit import (
     MAX_CACHED_RESPONSES,
     ForgeAccount,

@@ -11,7 +11,7 @@ from gitops_rollout.api.pull_request import CommitState
 from gitops_rollout.api.settings.settings import SourceSettings
 from gitops_rollout.cli.app import app
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.forge.support.gitea_testbed import OWNER, GiteaTestbed
 from tests.forge.support.team import make_gate_automatic

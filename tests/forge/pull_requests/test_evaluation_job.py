@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME
-from gitops_rollout.rollout.state.external_checks import verdict_of
+from gitops_rollout.planner.state.external_checks import verdict_of
 from tests.forge.support.fake_testbeds import TOKEN, on_github
 from tests.forge.support.team import create_team
 from tests.forge.support.testbed import OUTPUT, STRANGER

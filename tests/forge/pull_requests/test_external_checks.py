@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from gitops_rollout.rollout.state.check_verdict import CheckVerdict
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inputs import Command, CommandKind
 from tests.forge.support.commit_statuses import LINK, set_status
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import codes, image

@@ -5,7 +5,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.forge.support.team import Team
 from tests.forge.support.testbed import MEL

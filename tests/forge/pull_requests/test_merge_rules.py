@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.pull_request import PullRequestContent
 from gitops_rollout.api.settings.settings import Credentials, OutputSettings
-from gitops_rollout.cli.doctor.pipeline_checks import run_doctor_checks
-from gitops_rollout.errors import ForgeRefused
 from gitops_rollout.forge.providers.factory import open_forge
-from gitops_rollout.rollout.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.setup.doctor.pipeline_checks import run_doctor_checks
 from tests import gitrepo
 from tests.forge.support import gitea_testbed
 from tests.forge.support.testbed import MEL, OUTPUT, STRANGER, eventually

@@ -15,8 +15,8 @@ from gitops_rollout.forge.pull_requests.planner import (
     Revise,
     Withdraw,
 )
-from gitops_rollout.gates.metadata import GateBranch, parse_gate_metadata
-from gitops_rollout.gates.text.pull_request_body import render_pull_request
+from gitops_rollout.output.gates.metadata import GateBranch, parse_gate_metadata
+from gitops_rollout.output.gates.text.pull_request_body import render_pull_request
 
 OURS, THEIRS = "main:rollouts", "main:elsewhere"
 LABELS, REVIEWERS = frozenset({"gitops-rollout"}), frozenset({"mel"})

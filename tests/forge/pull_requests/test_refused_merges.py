@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests.forge.support.team import make_gate_automatic
 from tests.forge.support.testbed import MEL, eventually

@@ -23,7 +23,7 @@ import pytest
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
 from gitops_rollout.forge.providers.factory import open_forge
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 from tests.forge.support.testbed import OUTPUT
 
 _NAME = "GITOPS_ROLLOUT_FORGE"

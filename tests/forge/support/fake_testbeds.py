@@ -8,7 +8,7 @@ from pathlib import Path
 
 from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
 from gitops_rollout.forge.providers.factory import open_forge
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 from tests.forge.support.fakes import github, gitlab
 from tests.forge.support.fakes.github import FakeGitHub
 from tests.forge.support.fakes.gitlab import FakeGitLab

@@ -8,7 +8,7 @@ from typing import Any
 
 from gitops_rollout.api.settings.settings import ForgeSettings, Secret
 from gitops_rollout.forge.providers.factory import open_forge
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 from tests.forge.support.testbed import MEL, OUTPUT, STRANGER, eventually
 from tests.servers.gitea import GiteaServer
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
 from gitops_rollout.api.settings.settings import Credentials, ForgeKind, OutputSettings
-from gitops_rollout.ports import NewCommit, RefUpdate
+from gitops_rollout.infra.ports import NewCommit, RefUpdate
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from tests import gitrepo
 from tests.forge.support.testbed import ForgeTestbed

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Protocol
 
 from gitops_rollout.api.settings.settings import ForgeSettings
-from gitops_rollout.ports import Forge
+from gitops_rollout.infra.ports import Forge
 
 OUTPUT = "main"
 MEL, STRANGER = os.environ.get("GITOPS_ROLLOUT_FORGE_PERSON", "mel"), "stranger"

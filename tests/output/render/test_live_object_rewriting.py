@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 import pytest
 
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.documents.single_document import load_single_or_none
 from gitops_rollout.output.render.object_files import render_live_object
 
 VALUE: Object = {"kind": "ModelServing", "metadata": {"name": "chat"}, "spec": {"replicas": 1}}

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from gitops_rollout.cache.private_folder import private_folder
+from gitops_rollout.infra.cache.private_folder import private_folder
 from tests.reconcile.support.specs import serving
 from tests.reconcile.support.world import World
 

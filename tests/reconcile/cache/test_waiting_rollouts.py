@@ -10,15 +10,15 @@ import pytest
 from hypothesis import Phase, given
 from hypothesis import strategies as st
 
+from gitops_rollout.api.errors import MetricsUnavailable, Refused
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.errors import MetricsUnavailable, Refused
-from gitops_rollout.git.objects import ObjectReader
-from gitops_rollout.ports import Series
+from gitops_rollout.infra.git.objects import ObjectReader
+from gitops_rollout.infra.ports import Series
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.reconciler import Reconciler
+from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.reconcile.urgent import UrgentPass
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command
 from tests import gitrepo
 from tests.drawn import drawn
 from tests.reconcile.support.cached_passes import chat_of, converge, copy_of, poll

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
 from gitops_rollout.api.settings.settings import Credentials, OutputSettings, Secret, SourceSettings
-from gitops_rollout.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
 from tests import gitrepo
 from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving

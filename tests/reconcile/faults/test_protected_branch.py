@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from gitops_rollout.errors import BranchProtected
+from gitops_rollout.api.errors import BranchProtected
 from tests import gitrepo
 from tests.reconcile.support.crashes import settled_refs
 from tests.reconcile.support.moments import Moments, crash

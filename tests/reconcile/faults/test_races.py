@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from gitops_rollout.errors import PushRejected
+from gitops_rollout.api.errors import PushRejected
 from tests import gitrepo
 from tests.reconcile.support.crashes import count_moments, select_moments, settled_refs
 from tests.reconcile.support.moments import Moments, crash

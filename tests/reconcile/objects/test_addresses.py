@@ -151,7 +151,7 @@ def test_service_with_the_name_of_the_address_is_withheld(world):
 
 def test_lost_address_is_reported_with_a_service_that_restores_it(world, monkeypatch):
     with monkeypatch.context() as earlier_release:
-        finder = "gitops_rollout.reconcile.rules.service_discovery._ServiceFinder"
+        finder = "gitops_rollout.reconcile.guards.service_discovery._ServiceFinder"
         earlier_release.setattr(f"{finder}.find", lambda _: ())
         offer(world, WEIGHTED, {})
         assert "GRAPH_RENAMED" not in codes(merge_all(world))

@@ -6,8 +6,8 @@ from base64 import b64encode
 import pytest
 import yaml
 
-from gitops_rollout.kinds.revision.references import produced_object
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.workloads.changes.references import produced_object
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.routes import open_step

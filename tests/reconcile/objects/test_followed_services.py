@@ -3,9 +3,9 @@
 import pytest
 import yaml
 
-from gitops_rollout.kinds.autoscalers.targets import restore_source_spec
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.objects import service_publishing
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.workloads.autoscalers.targets import restore_source_spec
 from tests import gitrepo
 from tests.reconcile.support.services import (
     merge_until,

@@ -2,12 +2,12 @@
 
 import pytest
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.documents.emit import emit
 from tests import gitrepo
 from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
+from tests.planner.support.router_only import NEW, NEWER, OLD, OTHERS, graph
 from tests.reconcile.support.world import World
-from tests.rollout.support.router_only import NEW, NEWER, OLD, OTHERS, graph
 
 pytestmark = pytest.mark.slow
 

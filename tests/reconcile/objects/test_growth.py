@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.selectors import commit, files, gate_text, merge_gates, workload
 from tests.reconcile.support.world import codes

@@ -5,12 +5,12 @@ import secrets
 import pytest
 import yaml
 
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.semantics.flux_variables import Variables, mark_for_flux
-from tests.onboarding.manifests import flux
+from gitops_rollout.api.errors import ClusterUnavailable
+from gitops_rollout.api.semantics.flux_variables import Variables, mark_for_flux
 from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import RunningOutput, dump
 from tests.reconcile.support.world import codes
+from tests.setup.manifests import flux
 
 OTHERS = "rollouts/serving/_others"
 FILE = f"{OTHERS}/secret-hub.yaml"

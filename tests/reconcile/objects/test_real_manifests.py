@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.kinds.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
+from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from tests.reconcile.support.world import World
 from tests.shared import shared
 

@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.settings.settings import PassthroughMode
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
 from tests.reconcile.support.routes import (
     OTHERS,
     ROUTE,

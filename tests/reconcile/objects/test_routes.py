@@ -6,7 +6,7 @@ A route that a user wrote is never modified.
 import pytest
 
 from gitops_rollout.api.hold import HoldKind
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.routes import (

@@ -7,8 +7,8 @@ from datetime import timedelta
 import pytest
 import yaml
 
-from gitops_rollout.kinds.rendering.prune_protection import is_protected
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.workloads.rendering.prune_protection import is_protected
 from tests import gitrepo
 from tests.programs import program
 from tests.reconcile.support.clients import Team, create_team

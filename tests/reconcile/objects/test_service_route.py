@@ -2,8 +2,8 @@
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.reconcile.support.routes import open_step
 from tests.reconcile.support.services import (
     GRAPH,

@@ -5,11 +5,12 @@ import json
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests.cli.shell import run
 from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
+from tests.planner.support.router_only import NEW, OLD, graph
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.selectors import (
     BY_NAME,
@@ -28,7 +29,6 @@ from tests.reconcile.support.selectors import (
     write,
 )
 from tests.reconcile.support.world import codes
-from tests.rollout.support.router_only import NEW, OLD, graph
 
 WARNED = "GRAPH_RENAMED"
 BY_APP = {"matchLabels": {"app": "chat"}}

@@ -3,13 +3,14 @@
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.errors import NotReadable, Refused
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.errors import NotReadable, Refused
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cli.shell import run
 from tests.cli.support.router_policies import CONTRACT_ONE_POLICY
+from tests.planner.support.router_only import NEW, OLD, OTHERS, graph
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.selectors import (
     HELD,
@@ -26,7 +27,6 @@ from tests.reconcile.support.selectors import (
     write,
 )
 from tests.reconcile.support.world import codes
-from tests.rollout.support.router_only import NEW, OLD, OTHERS, graph
 
 pytestmark = pytest.mark.slow
 

@@ -6,11 +6,11 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cli.doctor.effect_checks import check_effects
-from gitops_rollout.cluster.status.mirror import build_rollout_status
-from gitops_rollout.report.reasons import Health
-from gitops_rollout.report.workload_view import view_of
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.cluster_status.mirror import build_rollout_status
+from gitops_rollout.reconcile.report.reasons import Health
+from gitops_rollout.reconcile.report.workload_view import view_of
+from gitops_rollout.setup.doctor.effect_checks import check_effects
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.reconcile.support.observed import ObservedWorld
@@ -300,7 +300,7 @@ def test_model_serving_rolls_out_once_its_candidate_has_a_service(world):
 def test_a_route_is_not_handed_back_while_it_names_a_deleted_service(observed, monkeypatch, is_lost):
     if is_lost:
         monkeypatch.setattr(
-            "gitops_rollout.reconcile.rules.service_discovery._ServiceFinder.find", lambda _: ()
+            "gitops_rollout.reconcile.guards.service_discovery._ServiceFinder.find", lambda _: ()
         )
 
     def routes():

@@ -5,7 +5,7 @@ from functools import lru_cache
 
 import yaml
 
-from gitops_rollout.errors import NotReadable
+from gitops_rollout.api.errors import NotReadable
 from tests import gitrepo
 
 

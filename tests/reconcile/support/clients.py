@@ -6,7 +6,7 @@ from datetime import timedelta
 
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.reconcile.support.deployments import RunningOutput, deployment, dump, list_pods
 from tests.reconcile.support.services import rollout, service

@@ -3,8 +3,8 @@
 from dataclasses import dataclass, field, replace
 
 from gitops_rollout.api.settings.settings import ConfigMapMode
-from gitops_rollout.pipeline.runner import open_pipeline
-from gitops_rollout.rollout.state.inputs import Command, CommandKind
+from gitops_rollout.planner.state.inputs import Command, CommandKind
+from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World, key
 

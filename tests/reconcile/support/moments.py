@@ -6,8 +6,8 @@ A "moment" is the point before a fetch, or before or after a commit or a push.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.git.dry_run import DryRunRepository
-from gitops_rollout.ports import NewCommit, RefUpdate, Repository
+from gitops_rollout.infra.git.dry_run import DryRunRepository
+from gitops_rollout.infra.ports import NewCommit, RefUpdate, Repository
 
 
 class Crash(BaseException):

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field, replace
 
 import yaml
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.client.batching import BatchedCluster
-from gitops_rollout.errors import ClusterUnavailable
 from tests import gitrepo
 from tests.reconcile.support.world import World, unwrapped
 from tests.servers.api_server import Answer

@@ -4,7 +4,7 @@ import re
 import shutil
 from pathlib import Path
 
-from gitops_rollout.report.pass_report import Report
+from gitops_rollout.reconcile.report.pass_report import Report
 from tests.reconcile.support.specs import config, routed, serving
 from tests.reconcile.support.world import World
 

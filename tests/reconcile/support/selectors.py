@@ -2,7 +2,7 @@
 
 import yaml
 
-from gitops_rollout.documents.emit import emit
+from gitops_rollout.api.documents.emit import emit
 from tests import gitrepo
 from tests.reconcile.support.specs import policy, serving
 

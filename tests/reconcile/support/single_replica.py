@@ -5,12 +5,12 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from datetime import timedelta
 
-from gitops_rollout.pipeline.single_pass import run_single_pass
-from gitops_rollout.probe import client
-from gitops_rollout.report.workload_status import status_of
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.checks.probe import client
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.reconcile.report.workload_status import status_of
+from gitops_rollout.service.pipeline.single_pass import run_single_pass
 from tests import gitrepo
-from tests.probe.support import MARKS
+from tests.checks.probe.support import MARKS
 from tests.reconcile.support.clients import Team, create_team
 from tests.reconcile.support.deployments import deployment, dump
 from tests.reconcile.support.services import rollout, service
@@ -174,7 +174,7 @@ def tag_of(pod):
 @contextmanager
 def open_owner(tmp_path, monkeypatch):
     monkeypatch.setattr(client, "_PAUSE_SECONDS", 0)
-    monkeypatch.setattr("gitops_rollout.pipeline.runner.open_pod_proxy", lambda *_: None)
+    monkeypatch.setattr("gitops_rollout.service.pipeline.runner.open_pod_proxy", lambda *_: None)
     world = create_team(Owner, tmp_path)
     with world.stack:
         yield world

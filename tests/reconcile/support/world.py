@@ -13,10 +13,10 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.pipeline.runner import PipelineRunner, open_pipeline
-from gitops_rollout.ports import Repository
-from gitops_rollout.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.infra.ports import Repository
+from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.reconcile.report.pass_report import ROUTINE_NOTES, Report, WorkloadReport
+from gitops_rollout.service.pipeline.runner import PipelineRunner, open_pipeline
 from tests import gitrepo
 
 NOON = datetime(2026, 5, 1, 12, tzinfo=UTC)

@@ -17,11 +17,11 @@ from yarl import URL
 
 from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterPod, RouterResponse
-from gitops_rollout.rollout.state.router_bindings import Binding, Bindings, router_policy_body
+from gitops_rollout.api.semantics.canonical import canonical_bytes
+from gitops_rollout.planner.state.router_bindings import Binding, Bindings, router_policy_body
 from gitops_rollout.router.client.http_client import MAX_RESPONSE_BYTES, HttpRouters
 from gitops_rollout.router.reference.listeners import Certificates
 from gitops_rollout.router.reference.server import RouterConfig, serve
-from gitops_rollout.semantics.canonical import canonical_bytes
 from tests.router.conftest import StartRouter
 from tests.router.engines import Answer, register_worker, routed_engine, running_engine
 from tests.router.harness import ROUTER_REVISION, TOKEN, RouterHarness, address

@@ -7,20 +7,20 @@ from pathlib import Path
 
 import pytest
 
+from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
 from gitops_rollout.api.policy.strategy import ReleaseGroup
 from gitops_rollout.api.settings.settings import OutputSettings
-from gitops_rollout.cluster.observe.traffic.router_acknowledgements import RouterReplies
-from gitops_rollout.errors import ClusterUnavailable
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType
-from gitops_rollout.rollout.state.inputs import PublishedState
-from gitops_rollout.rollout.state.model import State
+from gitops_rollout.cluster.observe.routing.router_acknowledgements import RouterReplies
+from gitops_rollout.planner.state.facts import Answer, Fact, FactType
+from gitops_rollout.planner.state.inputs import PublishedState
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.router.client.http_client import HttpRouters
 from gitops_rollout.router.client.policy_sender import PolicySender
 from gitops_rollout.router.reference.listeners import Ports
-from tests.rollout.support.managed_routers import MANAGED_POLICY, ManagedStage, attached
-from tests.rollout.support.stage import ROOT
+from tests.planner.support.managed_routers import MANAGED_POLICY, ManagedStage, attached
+from tests.planner.support.stage import ROOT
 from tests.router.conftest import StartRouter
 from tests.router.engines import register_worker, running_engine
 from tests.router.harness import TOKEN, RouterHarness, listening_socket

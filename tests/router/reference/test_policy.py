@@ -7,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.router.policy_schema import RoutingModel, parse_router_policy
-from gitops_rollout.rollout.state.router_bindings import Binding, Bindings, router_policy_body
+from gitops_rollout.planner.state.router_bindings import Binding, Bindings, router_policy_body
+from gitops_rollout.preview.simulate.cluster.routers import SimulatedRouters
+from gitops_rollout.preview.simulate.controllers.protocol import Pod
 from gitops_rollout.router.reference.policy import NO_POLICY, Conflict, RoutingPolicy
 from gitops_rollout.router.reference.state import AGGREGATED, DISAGGREGATED
-from gitops_rollout.simulate.cluster.routers import SimulatedRouters
-from gitops_rollout.simulate.controllers.protocol import Pod
 
 REVISIONS = st.sampled_from(["r-a", "r-b", "r-c"])
 CHOSEN = st.one_of(

@@ -11,10 +11,10 @@ from playwright.sync_api import Page, expect
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.history.output_history import OutputHistory
-from gitops_rollout.report.pass_report import Report, WorkloadReport
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.service.dashboard.routes import Dashboard
 from gitops_rollout.service.dashboard.status_board import StatusBoard
+from gitops_rollout.service.history.output_history import OutputHistory
 from gitops_rollout.service.http.server import serve_http
 from tests.service.dashboard_server import DashboardServer
 

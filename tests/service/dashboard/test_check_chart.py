@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from gitops_rollout.analysis.check_series import FRACTION, SECONDS, Plot, Point
+from gitops_rollout.checks.metrics.check_series import FRACTION, SECONDS, Plot, Point
 from gitops_rollout.service.dashboard.rollout_page import build_check_chart
 
 VALUES = st.none() | st.floats(allow_nan=False, allow_infinity=False)

@@ -10,8 +10,8 @@ import requests
 from jsonschema import Draft202012Validator
 from referencing import Registry, Resource
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.errors import BadSettings
 from gitops_rollout.service.dashboard.rows import Proof
 from gitops_rollout.service.http.server import serve_http
 from tests.cli.shell import create_team

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.pipeline_groups import group_places
-from gitops_rollout.report.reasons import Health
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.pipeline_groups import group_places
+from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.overview import Filter, build_overview
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.rows import build_row

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from gitops_rollout.api.settings.settings import SettingsOrigin
-from gitops_rollout.rollout.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import FORMAT
 from gitops_rollout.service.sharding import ReplicaMembership
 from tests import gitrepo
 from tests.reconcile.support.specs import serving

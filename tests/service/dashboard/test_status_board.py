@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.report.pass_report import Report, WorkloadReport
-from gitops_rollout.rollout.state.facts import Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding, Observation
+from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.service.dashboard.pages import render_page
 from gitops_rollout.service.dashboard.rollout_page import RolloutPage
 from gitops_rollout.service.dashboard.rows import build_row
@@ -63,7 +63,7 @@ def test_identical_report_does_not_change_the_version() -> None:
 def test_error_lasts_until_a_pass_succeeds() -> None:
     board = StatusBoard()
     board.record_error("default", Problem(code="Unexpected", message="away"))
-    assert board.pass_errors == {"default": "away"}
+    assert board.pass_errors == {"default": "away [Unexpected]"}
     board.record_pass(report(idle=True))
     assert board.pass_errors == {}
 

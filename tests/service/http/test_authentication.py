@@ -7,9 +7,9 @@ import pytest
 import requests
 from playwright.sync_api import expect
 
+from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Secret
-from gitops_rollout.errors import BadSettings
 from tests.cli.shell import start_process
 from tests.cli.support.processes import wait_until
 from tests.reconcile.support.specs import serving

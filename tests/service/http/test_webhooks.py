@@ -12,7 +12,7 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from gitops_rollout.errors import CredentialsRefused
+from gitops_rollout.api.errors import CredentialsRefused
 from gitops_rollout.service.http import webhooks
 from gitops_rollout.service.http.server import serve_http
 from gitops_rollout.service.http.webhooks import Webhooks, WebhookVerifier

@@ -12,14 +12,14 @@ import yaml
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from gitops_rollout.analysis.prometheus_client import PrometheusClient
+from gitops_rollout.api.errors import RemoteUnavailable
 from gitops_rollout.api.failures import Failure
 from gitops_rollout.api.settings.settings import MetricsSettings
-from gitops_rollout.errors import RemoteUnavailable
+from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.service.metrics.endpoint import MetricsEndpoint
 from gitops_rollout.service.metrics.store import COUNTERS, MetricsStore
 from gitops_rollout.service.metrics.workload_metrics import WorkloadMetrics
-from tests.analysis.support.vllm_history import after_noon
+from tests.checks.metrics.support.vllm_history import after_noon
 from tests.project.checkout import ROOT, build_kustomization
 from tests.servers.prometheus import program, serve
 

@@ -8,13 +8,13 @@ import pytest
 from prometheus_client.exposition import choose_encoder
 from prometheus_client.parser import text_string_to_metric_families
 
-from gitops_rollout.errors import RemoteUnavailable
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.api.errors import RemoteUnavailable
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.service.http.server import serve_http
 from gitops_rollout.service.metrics.endpoint import PROCESS_GAUGES, MetricsEndpoint
 from gitops_rollout.service.metrics.store import COUNTERS, PIPELINE_GAUGES, MetricsStore
 from gitops_rollout.service.metrics.workload_metrics import WORKLOAD_GAUGES, WorkloadMetrics
-from tests.analysis.support.vllm_history import after_noon
+from tests.checks.metrics.support.vllm_history import after_noon
 from tests.project.checkout import ROOT
 from tests.reconcile.support.specs import policy, serving
 from tests.reconcile.support.world import World

@@ -16,13 +16,13 @@ from threading import Thread
 
 import pytest
 
+from gitops_rollout.api.errors import ReceiverUnavailable
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.errors import ReceiverUnavailable
-from gitops_rollout.net.retry_after import Pauses
-from gitops_rollout.report.pass_report import WorkloadReport
-from gitops_rollout.report.reasons import Health
+from gitops_rollout.infra.net.retry_after import Pauses
+from gitops_rollout.reconcile.report.pass_report import WorkloadReport
+from gitops_rollout.reconcile.report.reasons import Health
 from gitops_rollout.service.dashboard.rows import NEEDS_USER, Row, build_row
 from gitops_rollout.service.notifications import http_receiver as receiver_module
 from gitops_rollout.service.notifications.http_receiver import HttpReceiver

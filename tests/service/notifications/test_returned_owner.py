@@ -10,10 +10,10 @@ from gitops_rollout.api.settings.settings import NotificationFormat, OutputSetti
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools, tool_object
 from gitops_rollout.output.object_names import ObjectName
-from gitops_rollout.pipeline import old_owners
-from gitops_rollout.pipeline.old_owners import OldOwnerCheck
-from gitops_rollout.report.failures import FAILURE_WARNINGS
+from gitops_rollout.reconcile.report.failures import FAILURE_WARNINGS
 from gitops_rollout.service.notifications.notifier import FileDeliveryRecord, Notifier
+from gitops_rollout.service.pipeline import old_owners
+from gitops_rollout.service.pipeline.old_owners import OldOwnerCheck
 from gitops_rollout.source.retired_owners import RetiredOwner, RetirementRecord
 
 PIPELINE = Pipeline("default", SourceSettings("specs"), OutputSettings("output"))

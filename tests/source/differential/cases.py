@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import yaml
 
-from gitops_rollout.semantics.flux_variables import AS_STRING
+from gitops_rollout.api.semantics.flux_variables import AS_STRING
 from tests.source.helm.charts import chart, chart_file, config_map
 from tests.source.helm.origins import FLUX_SOURCE, document, kustomization
 

@@ -5,7 +5,7 @@ import time
 import pytest
 import yaml
 
-from gitops_rollout.documents.emit import emit
+from gitops_rollout.api.documents.emit import emit
 from tests import gitrepo
 from tests.programs import program
 from tests.servers import git_http

@@ -8,9 +8,9 @@ from typing import NamedTuple
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import with_at
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.semantics.flux_variables import Variables, list_open_variables
+from gitops_rollout.api.semantics.flux_variables import Variables, list_open_variables
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests import gitrepo
 from tests.cli.shell import run

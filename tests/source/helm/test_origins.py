@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.semantics.flux_variables import Variables
 from gitops_rollout.api.settings.settings import SourceSettings
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.semantics.flux_variables import Variables
 from gitops_rollout.source.helm.remote_charts import ChartAccess
 from gitops_rollout.source.kustomize.runner import KustomizeRunner
 from tests.programs import program

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.documents.load import Limits
+from gitops_rollout.api.documents.load import Limits
 from gitops_rollout.source.helm.objects import parse_output
 from gitops_rollout.source.helm.release import NotRendered
 

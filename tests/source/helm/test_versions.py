@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from gitops_rollout.kinds.registry import kind_of
+from gitops_rollout.workloads.registry import kind_of
 from tests.source.helm.charts import (
     ALL_LABELS,
     BUMP,

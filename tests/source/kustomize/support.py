@@ -2,8 +2,8 @@
 
 import json
 
-from tests.kinds.dynamograph.manifests import alpha_graph, component, graph, service
 from tests.source.source_repo import kustomize_runner, serving
+from tests.workloads.dynamograph.manifests import alpha_graph, component, graph, service
 
 
 def read(repo, files, **options):

@@ -4,7 +4,7 @@ import posixpath
 
 import pytest
 
-from gitops_rollout.pipeline.settings_file import load_settings
+from gitops_rollout.service.pipeline.settings_file import load_settings
 from gitops_rollout.source.reader import make_reader
 from tests.programs import program
 from tests.source.kustomize.support import dump, model, names

@@ -4,8 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from gitops_rollout.kinds.revision.references import find_references
-from tests.kinds.dynamograph.manifests import alpha_graph, service
+from gitops_rollout.workloads.changes.references import find_references
 from tests.source.kustomize.support import (
     beta_graph,
     dump,
@@ -17,6 +16,7 @@ from tests.source.kustomize.support import (
     read,
 )
 from tests.source.source_repo import key, kustomize_runner, policy, warning_codes
+from tests.workloads.dynamograph.manifests import alpha_graph, service
 
 pytestmark = pytest.mark.slow
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.documents.load import Limits
+from gitops_rollout.api.documents.load import Limits
 from gitops_rollout.source.kustomize.kustomization_file import read_kustomization
 from tests.source.kustomize.support import manifest, model, names, read
 from tests.source.source_repo import codes, serving, warning_codes

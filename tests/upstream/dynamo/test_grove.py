@@ -5,11 +5,11 @@ import re
 import pytest
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.dynamograph.grove import clique_set_name
-from gitops_rollout.kinds.dynamograph.manifest import GraphManifest
-from gitops_rollout.kinds.dynamograph.observation.metrics import list_graph_exporters
-from gitops_rollout.kinds.registry import exposure_of
-from gitops_rollout.revision.record import NO_INJECTION
+from gitops_rollout.workloads.dynamograph.grove import clique_set_name
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
+from gitops_rollout.workloads.dynamograph.observation.metrics import list_graph_exporters
+from gitops_rollout.workloads.registry import exposure_of
+from gitops_rollout.workloads.revisions.record import NO_INJECTION
 from tests.servers.api_server import wait_until
 from tests.upstream.dynamo.installation import serve_dynamo
 from tests.upstream.dynamo.pods import GRAPHS, RouteWatcher, weights

@@ -3,11 +3,11 @@
 import pytest
 
 from gitops_rollout.api.policy.strategy import Strategy
-from gitops_rollout.kinds.dynamograph.kind import DYNAMO_GRAPH
-from gitops_rollout.kinds.dynamograph.revision.controls import controls_of
-from gitops_rollout.kinds.rendering.injection import Injection
-from gitops_rollout.simulate.controllers.webhooks import graph_refusals
-from tests.simulate.support.pickers import picker_graph
+from gitops_rollout.preview.simulate.controllers.webhooks import graph_refusals
+from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
+from gitops_rollout.workloads.dynamograph.revision.controls import controls_of
+from gitops_rollout.workloads.rendering.injection import Injection
+from tests.preview.simulate.support.pickers import picker_graph
 
 
 def refusal(server, graph):

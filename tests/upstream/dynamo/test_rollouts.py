@@ -2,7 +2,7 @@
 
 import pytest
 
-from gitops_rollout.revision.release_groups import RELEASE_GROUP_LABEL
+from gitops_rollout.workloads.revisions.release_groups import RELEASE_GROUP_LABEL
 from tests.upstream.dynamo.pods import GRAPHS, TYPE_LABEL, RouteWatcher, weights
 from tests.upstream.dynamo.rollouts import IMAGE, edit, roll_out, uids, use_whole
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.cluster.support.service_route import commit_policy, new_stage
 from tests.e2e import dynamo
 from tests.programs import program

@@ -3,7 +3,7 @@
 from collections import Counter
 from datetime import timedelta
 
-from gitops_rollout.report.workload_status import status_of
+from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 
 LOAD_TIME = timedelta(minutes=40)

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from gitops_rollout.kinds.values import count_pod_gpus
+from gitops_rollout.workloads.values import count_pod_gpus
 from tests.programs import program
 from tests.servers.api_server import Process, wait_until
 from tests.servers.kthena import MERGE

@@ -10,10 +10,10 @@ import yaml
 
 from tests.journeys.exporter import Exporter
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import EXAMPLE, NEW, OLD, with_spec
 from tests.upstream.clients import IMAGE, constant_streams
 from tests.upstream.full_cluster.journey import Journey, count_tags
 from tests.upstream.kthena import NETWORKING
+from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, with_spec
 
 _CHECKS = [{"preset": preset, "onFailure": "Rollback"} for preset in ("probe", "errors")]
 _STREAMS_PER_ERROR = {"flaky": 5, "failing": 1}

@@ -5,10 +5,10 @@ from datetime import timedelta
 import pytest
 import yaml
 
-from tests.traffic.kthena.files import NEW, OLD
 from tests.upstream.clients import IMAGE
 from tests.upstream.full_cluster.journey import DOWNTIME, LOAD_TIME, NO_SPARE, ONE_SPARE
 from tests.upstream.full_cluster.serving import source_files
+from tests.workloads.routes.kthena.files import NEW, OLD
 
 pytestmark = pytest.mark.timeout(900)
 budgets = pytest.mark.parametrize(

@@ -10,16 +10,16 @@ import yaml
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.room.forecast import forecast_room
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.pipeline.connections import open_cluster
+from gitops_rollout.service.pipeline.connections import open_cluster
+from gitops_rollout.workloads.registry import kind_named
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import NEW, OLD, with_spec
 from tests.upstream.clients import IMAGE
 from tests.upstream.full_cluster.journey import DOWNTIME, LOAD_TIME, NO_SPARE, ONE_SPARE
 from tests.upstream.full_cluster.nodes import GPU
 from tests.upstream.full_cluster.serving import source_files
 from tests.upstream.full_cluster.volcano import Volcano, find_volcano, run_volcano
 from tests.upstream.kthena import Release, serve_kthena
+from tests.workloads.routes.kthena.files import NEW, OLD, with_spec
 
 pytestmark = pytest.mark.timeout(1800)
 NEXT = "0.10.3"

@@ -3,9 +3,9 @@
 import pytest
 
 from tests.servers.api_server import wait_until
-from tests.traffic.kthena.files import NEW, OLD
 from tests.upstream.full_cluster.journey import DOWNTIME, LOAD_TIME, NO_SPARE, ONE_SPARE
 from tests.upstream.full_cluster.serving import source_files
+from tests.workloads.routes.kthena.files import NEW, OLD
 
 pytestmark = pytest.mark.timeout(1200)
 

@@ -18,13 +18,13 @@ from tests.servers.api_server import wait_until
 from tests.servers.gateways import GatewayPlayer, create_gateway
 from tests.servers.load_generator import background_loop
 from tests.servers.ports import reserve_port
-from tests.traffic.pickers.specs import ROUTE
 from tests.upstream.engines import Engines
 from tests.upstream.kthena import RealController, Release, serve_kthena
 from tests.upstream.kubelet import Kubelet, running
 from tests.upstream.pod_process import path_from, pod_process
 from tests.upstream.pools.ext_proc_gateway import OBJECTIVE, ExtProcGateway
 from tests.upstream.pools.installation import NAMESPACE, PickersAndEngines, forward, render_chart, serving
+from tests.workloads.routes.pickers.specs import ROUTE
 
 PLUGINS = {
     "apiVersion": "llm-d.ai/v1alpha1",

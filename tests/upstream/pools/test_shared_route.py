@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.rollout.state.inputs import Command
+from gitops_rollout.planner.state.inputs import Command
 from tests import gitrepo
 from tests.cli.shell import create_team, run
 from tests.cluster.support.stage import Stage

@@ -16,9 +16,9 @@ from enum import Enum
 from functools import partial
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.quantity import quantity_to_nano
 from gitops_rollout.cluster.observe.fields.managers import Path, appliers_of, managers_of
-from gitops_rollout.kinds.registry import optional_scalar_fields, quantity_fields
-from gitops_rollout.semantics.quantity import quantity_to_nano
+from gitops_rollout.workloads.registry import optional_scalar_fields, quantity_fields
 
 _INJECTED = frozenset(
     {

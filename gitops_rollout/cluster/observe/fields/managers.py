@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.revision.record import LABEL_DOMAIN
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 Path = tuple[str | int, ...]
 

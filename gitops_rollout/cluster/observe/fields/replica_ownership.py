@@ -11,8 +11,8 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.fields.managers import Path, appliers_of, managers_of
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
-from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.planned_counts import CountOwner
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.planned_counts import CountOwner
 
 
 def check_replicas_co_owned(live: Live, names: Collection[str]) -> Finding:

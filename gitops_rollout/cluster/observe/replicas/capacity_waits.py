@@ -14,13 +14,13 @@ from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas, Replica
 from gitops_rollout.cluster.observe.replicas.quotas import predicted_refusal, reported_refusal
 from gitops_rollout.cluster.observe.room.causes import Cause, CauseFinder
-from gitops_rollout.kinds.pod_sets import PodSet, list_pod_sets
-from gitops_rollout.kinds.values import count_pod_gpus
-from gitops_rollout.rollout.state.clocks import last_progress
-from gitops_rollout.rollout.state.facts import CapacityWait, Observation, PodState
-from gitops_rollout.rollout.state.room import Shortage
-from gitops_rollout.rollout.state.timestamps import format_timestamp
-from gitops_rollout.rollout.strategies import graphs
+from gitops_rollout.planner.state.clocks import last_progress
+from gitops_rollout.planner.state.facts import CapacityWait, Observation, PodState
+from gitops_rollout.planner.state.room import Shortage
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.workloads.pod_sets import PodSet, list_pod_sets
+from gitops_rollout.workloads.values import count_pod_gpus
 
 _STUCK_AFTER = timedelta(minutes=5)
 """A pod that outlasts its grace period by this much, as on a dead node, is not about to make room."""

@@ -9,8 +9,8 @@ from gitops_rollout.cluster.observe.optional_reads import find_condition
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
 from gitops_rollout.cluster.observe.room.nodes import is_open, name_of, node_of
-from gitops_rollout.rollout.state.facts import Observation
-from gitops_rollout.rollout.state.model import Health
+from gitops_rollout.planner.state.facts import Observation
+from gitops_rollout.planner.state.model import Health
 
 
 def find_disruption_time(pod: Object) -> str:

@@ -16,19 +16,19 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.cluster.observe.fields.drift import is_same_image
 from gitops_rollout.cluster.observe.replicas.live import Replica
-from gitops_rollout.kinds.modelserving.observation.in_place_state import is_being_patched
-from gitops_rollout.kinds.observation.observer import PodMembership
-from gitops_rollout.kinds.protocol import ROUTER, Kind
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.record import LABEL_DOMAIN
-from gitops_rollout.rollout.state.followed_service import SERVES_LABEL
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.router_state import manages_routers
-from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.semantics.canonical import canonical_bytes
+from gitops_rollout.planner.state.followed_service import SERVES_LABEL
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.router_state import manages_routers
+from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.workloads.modelserving.observation.in_place_state import is_being_patched
+from gitops_rollout.workloads.observation.observer import PodMembership
+from gitops_rollout.workloads.protocol import ROUTER, Kind
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 
 TERMINAL_PHASES = ("Succeeded", "Failed")
 """Phases in which a pod runs nothing and holds no GPU."""

@@ -13,10 +13,10 @@ from functools import cached_property
 from typing import Protocol
 
 from gitops_rollout.cluster.observe.replicas.published import ReplicaCounts
-from gitops_rollout.kinds.autoscalers.counts import observed_counts, with_own_observed_counts
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.timeline.rows import ReplicaCount
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.timeline.rows import ReplicaCount
+from gitops_rollout.workloads.autoscalers.counts import observed_counts, with_own_observed_counts
 
 
 @dataclass(frozen=True, slots=True)

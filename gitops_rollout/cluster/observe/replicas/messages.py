@@ -8,8 +8,8 @@ from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready, readiness_changed
 from gitops_rollout.cluster.observe.replicas.live import LiveReplicas
-from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.timeline.rows import ReplicaCount
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.timeline.rows import ReplicaCount
 
 _MAX_PODS_NAMED = 5
 _MAX_PODS_TO_DELETE = 20

@@ -7,9 +7,9 @@ from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import ReplicaCounter
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.state.facts import Numbering
-from gitops_rollout.rollout.strategies.traits import strategy_traits
+from gitops_rollout.planner.state.facts import Numbering
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
 
 
 def read_numberings(

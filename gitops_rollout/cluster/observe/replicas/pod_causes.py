@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.cluster.observe.optional_reads import event_time, find_condition
-from gitops_rollout.rollout.state.facts import StartError
+from gitops_rollout.planner.state.facts import StartError
 
 _MAX_MESSAGE = 400
 _PULL_ERRORS = ("ErrImagePull", "ImagePullBackOff")

@@ -12,9 +12,7 @@ from gitops_rollout.cluster.observe.replicas.from_pods import TERMINAL_PHASES, i
 from gitops_rollout.cluster.observe.replicas.live import Replica
 from gitops_rollout.cluster.observe.replicas.messages import waiting_reason
 from gitops_rollout.cluster.observe.replicas.pod_causes import container_statuses
-from gitops_rollout.kinds.modelserving.observation.in_place_state import expected_restarts
-from gitops_rollout.kinds.values import count_pod_gpus, read_count
-from gitops_rollout.rollout.state.facts import (
+from gitops_rollout.planner.state.facts import (
     ObservedPod,
     PodHealth,
     PodState,
@@ -22,8 +20,10 @@ from gitops_rollout.rollout.state.facts import (
     StartError,
     StartingPod,
 )
-from gitops_rollout.rollout.state.model import Crash
-from gitops_rollout.rollout.state.timestamps import parse_timestamp
+from gitops_rollout.planner.state.model import Crash
+from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.workloads.modelserving.observation.in_place_state import expected_restarts
+from gitops_rollout.workloads.values import count_pod_gpus, read_count
 
 _STARTUP_REASONS = frozenset(
     {"", "ContainerCreating", "PodInitializing", "ContainersNotReady", "ContainersNotInitialized"}

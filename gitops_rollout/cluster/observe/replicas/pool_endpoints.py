@@ -8,8 +8,8 @@ from collections.abc import Iterable, Sequence
 
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.traffic.pools import Pool
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.workloads.routes.pools import Pool
 
 
 def check_pools_select_pods(pools: Iterable[Pool], pods: Sequence[Object], namespace: str) -> Finding:

@@ -8,11 +8,11 @@ from collections.abc import Mapping
 from math import ceil
 
 from gitops_rollout.api.workload import WHOLE, Thresholds
-from gitops_rollout.kinds.observation.observer import DesiredReplicas
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.state.phase import RolloutPhase
-from gitops_rollout.rollout.strategies import graphs
-from gitops_rollout.rollout.traffic.routing import is_restoring_stable
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.traffic.routing import is_restoring_stable
+from gitops_rollout.workloads.observation.observer import DesiredReplicas
 
 type ReplicaCounts = Mapping[str, Thresholds]
 """Replica counts by revision and component."""

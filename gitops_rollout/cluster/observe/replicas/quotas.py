@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.kinds.observation.pod_labels import PodLabels
-from gitops_rollout.semantics.quantity import quantity_to_nano
+from gitops_rollout.api.semantics.quantity import quantity_to_nano
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
 
 _SCOPES_OF_SERVERS = ("NotTerminating", "NotBestEffort")
 

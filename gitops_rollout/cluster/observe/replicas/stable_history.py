@@ -10,19 +10,19 @@ from collections.abc import Iterable, Sequence
 
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.revision.history import History
-from gitops_rollout.revision.legacy import read_legacy_revision
-from gitops_rollout.revision.record import Revision
-from gitops_rollout.revision.workload_objects import is_workload_manifest
-from gitops_rollout.rollout.phases.due_gate import next_gate_due
-from gitops_rollout.rollout.state.facts import Answer, Finding
-from gitops_rollout.rollout.state.model import State
-from gitops_rollout.rollout.strategies.traits import strategy_traits
-from gitops_rollout.semantics.canonical import forms_equal
+from gitops_rollout.planner.phases.due_gate import next_gate_due
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.strategies.traits import strategy_traits
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.revisions.legacy import read_legacy_revision
+from gitops_rollout.workloads.revisions.record import Revision
+from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
 
 CONTROLLER_REVISION = "ControllerRevision"
 

@@ -18,9 +18,9 @@ from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER
 from gitops_rollout.cluster.observe.room.nodes import is_active, may_use, name_of, node_of, requests_of
 from gitops_rollout.cluster.observe.room.replacement import DEFAULT_SCHEDULER
 from gitops_rollout.cluster.observe.room.shortages import classify
-from gitops_rollout.kinds.values import read_count
-from gitops_rollout.rollout.state.room import Shortage
-from gitops_rollout.rollout.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.room import Shortage
+from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.workloads.values import read_count
 
 _KUEUE_GATE = "kueue.x-k8s.io/admission"
 _VOLCANO_GANG = "pod group is "

@@ -47,12 +47,12 @@ from gitops_rollout.cluster.observe.room.replacement import (
 from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, Rival, find_rivals
 from gitops_rollout.cluster.observe.room.shortages import classify, scheduler_message
 from gitops_rollout.cluster.observe.room.volcano import QUEUE_ANNOTATION, VOLCANO, Queues
-from gitops_rollout.kinds.accelerators import accelerators_by_resource
-from gitops_rollout.kinds.pod_sets import list_pod_sets
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.registry import kind_named
-from gitops_rollout.kinds.values import read_count
-from gitops_rollout.rollout.state.room import BlockedRound, PodRequest, QueuedPod, RoomForecast, Shortage
+from gitops_rollout.planner.state.room import BlockedRound, PodRequest, QueuedPod, RoomForecast, Shortage
+from gitops_rollout.workloads.accelerators import accelerators_by_resource
+from gitops_rollout.workloads.pod_sets import list_pod_sets
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.registry import kind_named
+from gitops_rollout.workloads.values import read_count
 
 _KAI_QUEUE = "kai.scheduler/queue"
 _HIGHEST_PRIORITY = 10**9

@@ -16,7 +16,7 @@ from gitops_rollout.cluster.observe.room.nodes import (
     selects,
     tolerates,
 )
-from gitops_rollout.kinds.accelerators import accelerators_by_resource
+from gitops_rollout.workloads.accelerators import accelerators_by_resource
 
 KARPENTER = "karpenter.sh/v1"
 STATUS_CONFIG_MAP = ("v1", "ConfigMap", "kube-system", "cluster-autoscaler-status")

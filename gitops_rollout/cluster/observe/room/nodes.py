@@ -6,11 +6,11 @@ from contextlib import suppress
 from functools import lru_cache
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.semantics.quantity import quantity_to_nano
 from gitops_rollout.cluster.observe.optional_reads import find_condition
-from gitops_rollout.kinds.accelerators import accelerators_by_resource, read_accelerators
-from gitops_rollout.kinds.observation.pod_labels import PodLabels
-from gitops_rollout.kinds.pod_sets import PodSet
-from gitops_rollout.semantics.quantity import quantity_to_nano
+from gitops_rollout.workloads.accelerators import accelerators_by_resource, read_accelerators
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
+from gitops_rollout.workloads.pod_sets import PodSet
 
 COMPUTE = ("cpu", "memory")
 

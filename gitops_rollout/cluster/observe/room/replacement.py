@@ -8,13 +8,13 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, 
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.cluster.observe.room.nodes import name_of
-from gitops_rollout.kinds.modelserving.revision.canonical_form import scheduler_of
-from gitops_rollout.kinds.modelserving.revision.controls import role_replicas
-from gitops_rollout.kinds.modelserving.schema import KIND as SERVING
-from gitops_rollout.kinds.observation.observer import PodMembership, WorkloadObserver
-from gitops_rollout.kinds.pod_sets import list_pod_sets
-from gitops_rollout.kinds.protocol import Kind
-from gitops_rollout.kinds.validation.names import SHORTEST_REVISION_NAME
+from gitops_rollout.workloads.modelserving.revision.canonical_form import scheduler_of
+from gitops_rollout.workloads.modelserving.revision.controls import role_replicas
+from gitops_rollout.workloads.modelserving.schema import KIND as SERVING
+from gitops_rollout.workloads.observation.observer import PodMembership, WorkloadObserver
+from gitops_rollout.workloads.pod_sets import list_pod_sets
+from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.validation.names import SHORTEST_REVISION_NAME
 
 DEFAULT_SCHEDULER = "default-scheduler"
 _BY_ROLE: Object = {"spec": {"rolloutStrategy": {"type": "RoleRollingUpdate"}}}

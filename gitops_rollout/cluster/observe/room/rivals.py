@@ -17,8 +17,8 @@ from gitops_rollout.cluster.observe.room.nodes import (
 from gitops_rollout.cluster.observe.room.placement import Demand
 from gitops_rollout.cluster.observe.room.shortages import scheduler_message
 from gitops_rollout.cluster.observe.room.volcano import DEFAULT_QUEUE, GROUP_ANNOTATION, Queues
-from gitops_rollout.kinds.accelerators import accelerators_by_resource, read_accelerators
-from gitops_rollout.kinds.values import read_count
+from gitops_rollout.workloads.accelerators import accelerators_by_resource, read_accelerators
+from gitops_rollout.workloads.values import read_count
 
 _GANG_KEYS = (
     ("annotations", GROUP_ANNOTATION),

@@ -4,7 +4,7 @@ import re
 
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.cluster.observe.optional_reads import find_condition
-from gitops_rollout.rollout.state.room import Shortage
+from gitops_rollout.planner.state.room import Shortage
 
 _SIGNS = {
     Shortage.QUEUE_FULL: (

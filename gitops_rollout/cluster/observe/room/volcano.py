@@ -13,7 +13,7 @@ from gitops_rollout.cluster.observe.room.nodes import (
     read_amounts,
     requests_of,
 )
-from gitops_rollout.kinds.values import read_count
+from gitops_rollout.workloads.values import read_count
 
 VOLCANO = "volcano"
 API_VERSION = "scheduling.volcano.sh/v1beta1"

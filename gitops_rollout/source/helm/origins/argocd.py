@@ -5,10 +5,10 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import Crds, ReleaseSpec
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
 from gitops_rollout.source.application_sets import merge_patch
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.helm.origins.differences import find_unknown_fields

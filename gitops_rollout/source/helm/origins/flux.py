@@ -5,13 +5,13 @@ import posixpath
 import re
 from collections.abc import Collection, Iterator
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import Crds, Hooks, ReleaseOrigin, ReleaseSpec
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.semantics.flux_variables import has_expressions, is_exempt, list_open_variables
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.api.semantics.flux_variables import has_expressions, is_exempt, list_open_variables
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.source.helm.origins.differences import Difference, find_unknown_fields
 from gitops_rollout.source.helm.origins.inputs import merge_values
 from gitops_rollout.source.helm.origins.lookup import Lookup, unsupported

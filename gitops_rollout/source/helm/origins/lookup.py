@@ -8,17 +8,17 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Protocol, runtime_checkable
 
+from gitops_rollout.api.documents.load import Limits, load
+from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.chart_release_schema import ReleaseOrigin
+from gitops_rollout.api.semantics.budget import Budget
+from gitops_rollout.api.semantics.paths import find_fields
+from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.spelling.choices import match_choice
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.load import Limits, load
-from gitops_rollout.documents.load_errors import Unreadable
-from gitops_rollout.documents.single_document import load_single_or_none
-from gitops_rollout.ports import Entry
-from gitops_rollout.semantics.budget import Budget
-from gitops_rollout.semantics.paths import find_fields
-from gitops_rollout.semantics.sops import is_encrypted
+from gitops_rollout.infra.ports import Entry
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications, is_other_repository
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import is_manifest

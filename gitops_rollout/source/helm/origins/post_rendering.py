@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.documents.load import load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Object, at, mapping, with_at
-from gitops_rollout.documents.emit import emit
-from gitops_rollout.documents.load import load
-from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.helm.objects import RenderedObject
 from gitops_rollout.source.helm.release import NotRendered, ToolOptions

@@ -9,10 +9,9 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
-from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.documents.load import iter_strings
-from gitops_rollout.semantics.flux_variables import (
+from gitops_rollout.api.semantics.flux_variables import (
     AS_STRING,
     EXPRESSION,
     Variables,
@@ -20,6 +19,7 @@ from gitops_rollout.semantics.flux_variables import (
     map_strings,
     mark_for_flux,
 )
+from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.source.helm.objects import (
     RenderedObject,
     Steps,

@@ -8,9 +8,9 @@ from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.policy.policy import ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.kinds.registry import workload_ref
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import Source
+from gitops_rollout.workloads.registry import workload_ref
 
 _RESET = (
     "it scales {}, whose replica count comes from the source: each sync sets the count back and removes the "

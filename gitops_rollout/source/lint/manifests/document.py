@@ -8,9 +8,8 @@ from gitops_rollout.api.config_maps import VERSIONED_ANNOTATION
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.parsing import FOLDER_ANNOTATION, GROUP, POLICY_ANNOTATION
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.paths import Path, format_path, iter_scalars
 from gitops_rollout.api.spelling.choices import parse_flag
-from gitops_rollout.kinds.registry import parse_workload_reference
-from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
 from gitops_rollout.source.classify.misspelt_kinds import is_similar
 from gitops_rollout.source.counterparts import COUNTERPART_ANNOTATION
 from gitops_rollout.source.items import ItemCategory, SourceItem
@@ -19,6 +18,7 @@ from gitops_rollout.source.lint.manifests.sync_objects import check_sync_object
 from gitops_rollout.source.lint.manifests.unmanaged import check_unmanaged
 from gitops_rollout.source.model_servers import UNGATED_ANNOTATION, warn_of_ungated
 from gitops_rollout.source.parsed_source import ObjectKey
+from gitops_rollout.workloads.registry import parse_workload_reference
 
 _WORKLOAD = "workload"
 _MOVED_FROM = f"{GROUP}/moved-from"

@@ -18,11 +18,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice
 
+from gitops_rollout.api.documents.load import iter_strings
 from gitops_rollout.api.json_values import Json, Object, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.documents.load import iter_strings
-from gitops_rollout.semantics.flux_variables import is_exempt, list_open_variables
-from gitops_rollout.semantics.paths import Path, format_path, iter_scalars
+from gitops_rollout.api.semantics.flux_variables import is_exempt, list_open_variables
+from gitops_rollout.api.semantics.paths import Path, format_path, iter_scalars
 
 _MODIFIER = r"(?:(?::?[-=+?]|:[0-9]|[/#%^,])[^{}]{0,80})?"
 _VAULT = r"<path:[^<>#\s]{1,200}#[^<>\s]{1,80}>"

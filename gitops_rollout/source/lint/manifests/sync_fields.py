@@ -12,10 +12,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from gitops_rollout.api.documents.load import Limits, iter_strings, load
+from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import SourceSettings
-from gitops_rollout.documents.load import Limits, iter_strings, load
-from gitops_rollout.documents.load_errors import Unreadable
 from gitops_rollout.source.lint.manifests.ignore_rules import REPLICAS_PATH, has_field, list_ignored
 
 

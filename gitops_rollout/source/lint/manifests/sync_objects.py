@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.semantics.paths import iter_scalars
+from gitops_rollout.api.semantics.paths import iter_scalars
 from gitops_rollout.source.lint.manifests.sync_fields import Scope, Treatment, classify_fields
 
 _OUTPUT_FOLDER = re.compile(

@@ -11,7 +11,7 @@ from fnmatch import translate
 from pathlib import PurePosixPath
 
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.ports import Trees
+from gitops_rollout.infra.ports import Trees
 
 _ARGO_OVERRIDES = re.compile(r"(^|/)\.argocd-source(-[^/]+)?\.yaml$")
 _SOURCE_IGNORE = ".sourceignore"

@@ -1,9 +1,0 @@
-"""Read a published manifest."""
-
-from gitops_rollout.api.json_values import Object, mapping
-from gitops_rollout.documents.load import load_published
-
-
-def read_object(raw: bytes) -> Object:
-    """Read a published file; one that was damaged by hand reads as empty."""
-    return next(map(mapping, load_published(raw)), {})

@@ -1,0 +1,81 @@
+"""The `Invariant` and `Violation` types, and the predicates that limit an invariant to some strategies.
+
+The predicates take a `Kind`, the adapter for a workload's Kubernetes kind under its rollout strategy.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
+from gitops_rollout.preview.simulate.invariants.excuses import Excuse
+from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
+from gitops_rollout.workloads.protocol import Kind
+
+
+def any_strategy(_kind: Kind) -> bool:
+    """Match every workload."""
+    return True
+
+
+def is_single_object(kind: Kind) -> bool:
+    """Match workloads whose revisions share one object."""
+    return kind.parallel is None
+
+
+def uses_ordinals(kind: Kind) -> bool:
+    """Match single-object workloads whose partition, if any, is a replica index as in a StatefulSet."""
+    return kind.parallel is None and kind.component_partitions is None
+
+
+def uses_component_partitions(kind: Kind) -> bool:
+    """Match DynamoGraphDeployments under graph partitions, which have one partition per component."""
+    return kind.component_partitions is not None
+
+
+def is_parallel(kind: Kind) -> bool:
+    """Match workloads that have a separate object for each revision."""
+    return kind.parallel is not None
+
+
+@dataclass(frozen=True, slots=True)
+class Invariant:
+    """A property that must hold throughout a simulation.
+
+    At most one of `commit_check` and `step_check` is set. Both return a description of the violation, or an
+    empty string. An invariant with neither is checked elsewhere, for a whole pass of the service or a whole
+    run.
+    """
+
+    id: str
+    """A short name, printed before the sentence and listed in docs/internals/simulator.md."""
+    sentence: str
+    """The property, as it is shown to users."""
+    commit_check: Callable[[CommitChange], str] | None = None
+    """Checks a commit of the service."""
+    step_check: Callable[[WorldSnapshot, WorldSnapshot], str] | None = None
+    """Checks a simulation step, given the snapshots before and after it."""
+    needs_careful_users: bool = False
+    """Whether it holds only while users verify a pull request's preconditions before they merge it, and do
+    not edit the output branch by hand.
+    """
+    applies_to: Callable[[Kind], bool] = any_strategy
+    """Selects the workloads that it applies to."""
+    excuses: tuple[Excuse, ...] = ()
+    """The events that suspend it, besides a careless user."""
+
+    def accepted_excuses(self, present: set[Excuse]) -> set[Excuse]:
+        """Return those of the present excuses that suspend it."""
+        careless = (Excuse.CARELESS_USER,) if self.needs_careful_users else ()
+        return present.intersection(self.excuses + careless)
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """A violation of an invariant in simulation step number `tick`."""
+
+    tick: int
+    invariant: Invariant
+    description: str
+
+    def __str__(self) -> str:
+        return f"tick {self.tick}: {self.invariant.id}: {self.invariant.sentence}: {self.description}"

@@ -1,0 +1,5 @@
+"""Install the folder that `init --deploy` has written.
+
+`folder` reads and checks it, and runs its scripts and kubectl. `service_config` derives the service's
+ConfigMap and Secret from the user's settings.
+"""

@@ -1,0 +1,72 @@
+"""How many replicas the operator stops at once when it updates a graph in place."""
+
+import re
+
+from gitops_rollout.api.controllers import Dynamo
+from gitops_rollout.api.json_values import Json, Object, at
+from gitops_rollout.api.workload import Thresholds
+from gitops_rollout.workloads.dynamograph.constants import GROVE_STRATEGY
+from gitops_rollout.workloads.dynamograph.controllers import OperatorBehavior, possible_controllers
+from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.workloads.dynamograph.replica_limits import min_replicas
+from gitops_rollout.workloads.dynamograph.revision.budgets import read_max_unavailable, with_budgets
+from gitops_rollout.workloads.dynamograph.revision.controls import ON_DELETE, component_replicas
+from gitops_rollout.workloads.dynamograph.revision.impact import changed_components
+from gitops_rollout.workloads.modelserving.int_or_percent import resolve_down, resolve_up
+
+_LIMIT_PREFIX = "nvidia.com/deployment-rolling-update-max-"
+_DEFAULT_LIMIT = "25%"
+_INTEGER = re.compile(r"[0-9]{1,9}", re.ASCII)
+
+
+def count_stopped_first(
+    before: Object, after: Object, controls: Object, operator_mode: Dynamo | None
+) -> Thresholds:
+    """Count them for each component that restarts. If the operator's mode is unknown, take the worst."""
+    modes = possible_controllers(operator_mode, after, controls)
+    graph = GraphManifest(with_budgets(after, controls))
+    running = GraphManifest(before).by_name()
+    changed = changed_components(before, after)
+    # All workers share one hash.
+    workers_roll = any(
+        part.is_worker and part.name in changed for part in (*running.values(), *graph.components())
+    )
+    counts = {}
+    for name, component in graph.by_name().items():
+        if name in running and (name in changed or (workers_roll and component.is_worker)):
+            limit = max(_find_limit(graph, controls, component, mode) for mode in modes)
+            counts[name] = min(limit, component_replicas(controls, name))
+    return counts
+
+
+def _find_limit(graph: GraphManifest, controls: Object, component: Component, mode: OperatorBehavior) -> int:
+    if not mode.surges:  # Grove ignores the annotations of Deployments
+        return _find_grove_limit(controls, component)
+    if component.is_worker and not mode.deletes_old_workers:
+        return 0
+    if component.multinode:  # the default of a LeaderWorkerSet
+        return 1
+    replicas = component_replicas(controls, component.name)
+    if graph.uses_recreate_strategy(component):
+        return replicas
+    surge, unavailable = read_rolling_limits(graph, component, replicas)
+    # If both are 0, the operator adds a worker, whereas a Deployment stops a pod.
+    return unavailable if surge or unavailable or component.is_worker else 1
+
+
+def _find_grove_limit(controls: Object, component: Component) -> int:
+    strategy = at(controls, "metadata", "annotations", GROVE_STRATEGY)
+    if strategy == ON_DELETE:
+        return 0
+    default = min_replicas(controls).get(component.name, 1) if strategy == "Coherent" else 1
+    return read_max_unavailable(component.as_v1beta1.get("providerOverride"), default)
+
+
+def read_rolling_limits(graph: GraphManifest, component: Component, replicas: int) -> tuple[int, int]:
+    """Return the maxSurge and maxUnavailable of a component's annotations, in replicas."""
+
+    def read(limit: str) -> Json:
+        value = graph.component_annotation(component, _LIMIT_PREFIX + limit) or _DEFAULT_LIMIT
+        return int(value) if isinstance(value, str) and _INTEGER.fullmatch(value) else value
+
+    return resolve_up(read("surge"), replicas), resolve_down(read("unavailable"), replicas)

@@ -1,0 +1,118 @@
+"""The Dynamo runtime version of a component, and the rules that depend on it.
+
+The version comes from `runtimeVersionOverride`, or else from the tag of the image that runs Dynamo: that of
+the `runtime` init container in sidecar mode, and otherwise that of `main`. From 1.5.0 on, the operator
+includes it in the worker hash, and endpoint pickers (type `epp`) no longer take an `eppConfig`.
+"""
+
+import re
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import Json, Object, text
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.workloads.dynamograph.constants import MAIN_CONTAINER, RUNTIME_CONTAINER
+from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest, find_container
+from gitops_rollout.workloads.validation.upstream import webhook_rule
+from gitops_rollout.workloads.values import problem
+
+_VERSION_PATTERN = re.compile(r"v?(\d+)\.(\d+)\.(\d+)([-+._].*)?", re.ASCII)
+type Version = tuple[int, int, int]
+_HASHED_SINCE = (1, 5, 0)
+"""The first runtime whose version the operator includes in its hash."""
+_NATIVE_PICKER_SINCE = (1, 5, 0)
+"""The first runtime whose endpoint picker takes no eppConfig."""
+
+
+def version_of(component: Component) -> Version | None:
+    """Return the runtime version from the override or else the image tag, or None if neither has one."""
+    tagged = _runtime_tag_versions(component)
+    return _override(component) or (None if None in tagged else min(filter(None, tagged)))
+
+
+def _override(component: Component) -> Version | None:
+    return _parse_version(text(component.as_v1beta1.get("runtimeVersionOverride")))
+
+
+def _runtime_tag_versions(component: Component) -> set[Version | None]:
+    """Return the versions in the tags of the images that run Dynamo. Each role may have its own."""
+    templates = [group.template for group in component.pod_groups]
+    sidecars = [find_container(template, "initContainers", RUNTIME_CONTAINER) for template in templates]
+    mains = [find_container(template, "containers", MAIN_CONTAINER) for template in templates]
+    return {_image_tag_version(container) for container in [*filter(None, sidecars)] or mains}
+
+
+def _image_tag_version(container: Object) -> Version | None:
+    image = text(container.get("image"))
+    # An image is REGISTRY[:PORT]/NAME[:TAG][@DIGEST], so only a colon after the last slash can start a tag.
+    has_tag = ":" in image.rpartition("/")[2]
+    without_digest = image.partition("@")[0]
+    return _parse_version(without_digest.rpartition(":")[2] if has_tag else "")
+
+
+def _parse_version(version: str) -> Version | None:
+    match = _VERSION_PATTERN.fullmatch(version)
+    return (int(match[1]), int(match[2]), int(match[3])) if match else None
+
+
+def hashed_override(component: Component) -> Json:
+    """Return `runtimeVersionOverride` as far as it affects the operator's hash, and so restarts pods.
+
+    All versions before 1.5.0 hash alike. Return None if the image tag alone gives the same hash.
+    """
+    override = _override(component)
+    # A component's own template is compared by `main` even in sidecar mode: recorded revisions depend on it.
+    tagged = (
+        _runtime_tag_versions(component)
+        if component.uses_role_templates
+        else {_image_tag_version(component.main_container)}
+    )
+    effective = _hashed_version(override)
+    if override is None or {effective} == set(map(_hashed_version, tagged)):
+        return None
+    return ".".join(map(str, effective)) if effective is not None else "before 1.5.0"
+
+
+def _hashed_version(version: Version | None) -> Version | None:
+    return version if version is not None and version >= _HASHED_SINCE else None
+
+
+def warn_unknown_runtime_version(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn if a component's runtime version cannot be determined. Operators from 1.5 on reject that."""
+    unversioned = [
+        component
+        for component in graph.components()
+        if version_of(component) is None and not component.is_lpx
+    ]
+    if not unversioned:
+        return
+    names = ", ".join(component.name for component in unversioned)
+    message = (
+        f"{names}: the image tag is not a version such as 1.4.0. Newer operators refuse to create or change "
+        "it; set runtimeVersionOverride"
+    )
+    yield problem(f"{unversioned[0].path}.runtimeVersionOverride", "RUNTIME_VERSION", message)
+
+
+def warn_obsolete_picker_config(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn about an eppConfig on an endpoint picker whose runtime no longer takes one."""
+    for component in graph.components():
+        version = version_of(component)
+        if component.type != "epp" or version is None or version < _NATIVE_PICKER_SINCE:
+            continue
+        if component.as_v1beta1.get("eppConfig") is not None:
+            message = (
+                "from runtime 1.5.0 on, an endpoint picker has no eppConfig, and newer operators refuse it; "
+                "remove it"
+            )
+            yield problem(f"{component.path}.eppConfig", "RUNTIME_VERSION", message)
+
+
+@webhook_rule()
+def check_picker_config_present(graph: GraphManifest) -> Iterator[Problem]:
+    """Reject an endpoint picker without an eppConfig, unless its runtime takes none."""
+    for component in graph.components():
+        version = version_of(component)
+        unconfigured = component.type == "epp" and component.as_v1beta1.get("eppConfig") is None
+        if unconfigured and (version is None or version < _NATIVE_PICKER_SINCE):
+            message = "an endpoint picker before runtime 1.5.0 needs its configuration"
+            yield problem(f"{component.path}.eppConfig", "REQUIRED", message)

@@ -1,0 +1,80 @@
+"""Validation rules for DynamoGraphDeployment fields that the operator ignores, or accepts only sometimes.
+
+Some fields are valid only when the Grove orchestrator runs the graph, a restart request is valid only on an
+existing object, and deprecated fields have no effect.
+"""
+
+import re
+from collections.abc import Iterator
+
+from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.workloads.dynamograph.constants import INTER_POD, is_operator_annotation
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
+from gitops_rollout.workloads.dynamograph.revision.canonical_form import ignored_fields
+from gitops_rollout.workloads.dynamograph.roles import MULTINODE_ROLES, list_roles
+from gitops_rollout.workloads.dynamograph.validation.names import runs_on_grove
+from gitops_rollout.workloads.validation.upstream import webhook_rule
+from gitops_rollout.workloads.values import problem
+
+_CONVERTED_FIELDS = "nvidia.com/dgd-spec"
+
+
+def warn_restart_on_create(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn that a restart request in the source prevents creating the graph in a fresh cluster."""
+    if graph.spec.get("restart") is not None:
+        message = "the API server refuses a new object that asks for a restart; remove it once it is done"
+        yield problem("spec.restart", "RESTART_ON_CREATE", message)
+
+
+def warn_grove_only_fields(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn about Grove-only fields if it is unknown whether Grove runs the graph."""
+    if runs_on_grove(graph) is None:
+        message = "this field works only if Grove runs the graph; otherwise the operator refuses it"
+        yield from (problem(path, "GROVE_ONLY", message) for path in _grove_only_paths(graph))
+
+
+@webhook_rule()
+def check_grove_only_fields(graph: GraphManifest) -> Iterator[Problem]:
+    """Reject Grove-only fields if the annotations or the settings show that Grove does not run the graph."""
+    if runs_on_grove(graph) is False:
+        message = "Grove does not run this graph, and the operator refuses it elsewhere; remove it"
+        yield from (problem(path, "GROVE_ONLY", message) for path in _grove_only_paths(graph))
+
+
+def _grove_only_paths(graph: GraphManifest) -> Iterator[str]:
+    for field in ("priorityClassName", "providerOverride"):
+        if graph.spec.get(field):
+            yield f"spec.{field}"
+    for component in graph.components():
+        value = component.as_v1beta1
+        for field in ("minAvailable", "providerOverride", "lpx"):
+            if value.get(field) is not None:
+                yield f"{component.path}.{field}"
+        roles = {f"multinode.{name}": at(value, "multinode", name) for name in MULTINODE_ROLES}
+        roles |= {f"roles[{index}]": role for index, role in enumerate(list_roles(value))}
+        for path, role in roles.items():
+            if at(role, "providerOverride") is not None:
+                yield f"{component.path}.{path}.providerOverride"
+        for name in ("gpuMemoryService", "failover"):
+            if at(component.feature(name), "mode") == INTER_POD:
+                yield f"{component.feature_path(name)}.mode"
+
+
+def warn_ignored_fields(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn about deprecated fields, and about annotations that the operator writes itself."""
+    for component in graph.components() if graph.is_v1alpha1 else ():
+        for field, value in ignored_fields(component).items():
+            # A `serviceName` that only repeats the service's key misleads nobody.
+            if value is not None and value != component.name:
+                yield problem(f"{component.path}.{field}", "NO_EFFECT", "deprecated: the operator ignores it")
+    for key, value in graph.annotations().items():
+        if is_operator_annotation(key):
+            message = "the operator writes it itself; it is not published"
+            # A graph that was written as v1alpha1 and read back as v1beta1 has these fields only there.
+            if key == _CONVERTED_FIELDS and re.search(r'"(ingress|pvcs)"\s*:', text(value)):
+                message += (
+                    ", so a new graph lacks the ingress or pvcs in it, and the objects made from them are "
+                    "deleted with the running graph. Write the graph as v1alpha1, which has those fields"
+                )
+            yield problem(f"metadata.annotations[{key}]", "NO_EFFECT", message)

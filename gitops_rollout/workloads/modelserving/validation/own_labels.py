@@ -1,0 +1,89 @@
+"""Find the labels of Kthena that a pod template overwrites.
+
+The template's value wins, in every version, and Kthena then trusts it:
+
+    name                  finds a pod's ModelServing, so a renamed object would not find its pods
+    group-name            selects the pods to delete with a group or a role, in the whole namespace
+    role, role-id, entry  identify a pod within its group, for readiness, deletion and headless Services
+    the two hashes        tell whether a pod is outdated
+
+The `lws-standard-labels` plugin runs after the template, so its labels win.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from gitops_rollout.api.json_values import Json, Object, at, mapping
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.workload import Spec
+from gitops_rollout.workloads.modelserving.manifest import ServingManifest
+from gitops_rollout.workloads.modelserving.observation.pod_labels import (
+    GROUP_LABEL,
+    LABEL_DOMAIN,
+    REVISION_LABELS,
+)
+from gitops_rollout.workloads.modelserving.revision.canonical_form import role_name
+from gitops_rollout.workloads.modelserving.schema import TEMPLATE_FIELDS
+from gitops_rollout.workloads.values import problem
+
+_NAME, _ROLE, _ENTRY = (f"{LABEL_DOMAIN}/{label}" for label in ("name", "role", "entry"))
+_EFFECTS = {
+    _NAME: "Kthena finds a pod's ModelServing by it",
+    GROUP_LABEL: (
+        "Kthena deletes all pods of the namespace that have this value together, so it cannot scale or "
+        "update single groups. Under strategy Parallel, new objects are published without it"
+    ),
+    _ROLE: "Kthena finds a pod's role by it",
+    _ENTRY: "Kthena tells entry pods from workers by it",
+    f"{LABEL_DOMAIN}/role-id": "Kthena tells the instances of a role apart by it",
+    **dict.fromkeys(REVISION_LABELS, "Kthena tells by it whether a pod is outdated"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _WrittenLabel:
+    path: str
+    key: str
+    value: Json
+    is_redundant: bool
+    """Whether Kthena would give every pod of the template the same value."""
+
+
+def _written_labels(manifest: ServingManifest) -> Iterator[_WrittenLabel]:
+    for path, role in manifest.roles():
+        for field, entry in zip(TEMPLATE_FIELDS, ("true", None), strict=True):
+            own = {_NAME: manifest.name, _ROLE: role_name(role), _ENTRY: entry}
+            for key, value in mapping(at(role, field, "metadata", "labels")).items():
+                # On a worker, only the value "true" has a meaning.
+                if key in _EFFECTS and (key != _ENTRY or entry or value == "true"):
+                    place = f"{path}.{field}.metadata.labels[{key}]"
+                    yield _WrittenLabel(place, key, value, own.get(key) == value)
+
+
+def warn_overwritten_labels(manifest: ServingManifest) -> Iterator[Problem]:
+    """Warn about each of Kthena's labels to which a template gives another value."""
+    for label in _written_labels(manifest):
+        if not label.is_redundant:
+            message = (
+                f"the template overwrites Kthena's own {label.key}. {_EFFECTS[label.key]}. Remove the label "
+                "with your next change: Kthena sets it itself"
+            )
+            yield problem(label.path, "CONTROLLER_LABEL", message)
+
+
+def check_parallel_labels(spec: Spec) -> Iterator[Problem]:
+    """Refuse the labels with which the pods of a new object could not be counted or routed to."""
+    labels = _written_labels(ServingManifest(spec.text))
+    overwritten = {label.key for label in labels if label.key == _NAME or not label.is_redundant}
+    for key in sorted(overwritten & {_NAME, _ROLE, _ENTRY}):
+        message = (
+            f"with Parallel, a new object would never become ready: a pod template sets {key}, and "
+            f"{_EFFECTS[key]}. Remove the label: Kthena sets it itself"
+        )
+        yield problem("strategy", "POLICY_INVALID", message)
+
+
+def written_groups(source_text: Object) -> frozenset[tuple[str, str]]:
+    """Return the group label with each value that a template gives it."""
+    labels = _written_labels(ServingManifest(source_text))
+    return frozenset((label.key, str(label.value)) for label in labels if label.key == GROUP_LABEL)

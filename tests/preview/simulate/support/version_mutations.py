@@ -1,0 +1,111 @@
+"""Deliberate planner bugs in Kthena version handling and Parallel rollouts, each with the invariant that must
+catch it.
+"""
+
+from typing import Any
+
+from gitops_rollout.output.own_commits import OwnCommits
+from gitops_rollout.planner import transitions
+from gitops_rollout.planner.allocation import limits
+from gitops_rollout.planner.state.facts import FactType
+from gitops_rollout.planner.strategies.in_place_update import partition, scaling
+from gitops_rollout.planner.strategies.parallel import lifecycle, next_gate
+from gitops_rollout.workloads.modelserving import guarantees
+from gitops_rollout.workloads.modelserving.revision import controls
+from tests.preview.simulate.support.mutations import Mutation
+
+_ENDS = "every rollout ends once faults stop and its gates are merged"
+_ON_STABLE = "replicas added during a rollout start on stable"
+
+
+def _gone_at_once(_real: Any) -> Any:
+    def taken_back(_inputs: Any, draft: Any) -> Any:
+        candidate = draft.state.candidate
+        return lifecycle._mark_leaving(
+            draft, [graph for graph in draft.state.graphs if graph.revision == candidate]
+        )
+
+    return taken_back
+
+
+VERSION_MUTATIONS = {
+    "every folder counts as left by us": Mutation(
+        OwnCommits,
+        "is_untouched",
+        lambda _real: lambda _self, _folder: True,
+        "the sequence number (seq) increases with every commit",
+        policy="plain",
+        faults="all",
+        seed=31,
+    ),
+    "steps are offered where ordinals do not stay": Mutation(
+        guarantees,
+        "_why_single_step",
+        lambda _real: lambda *_args, **_named: "",
+        _ON_STABLE,
+        policy="plain-v1.0",
+    ),
+    "groups grow while roles roll": Mutation(
+        controls,
+        "defer_scale_up",
+        lambda _real: lambda _old, new: new,
+        "no replica below the partition runs the candidate",
+        policy="roles-main",
+        faults="scaling",
+    ),
+    "a partition keeps its number under other replicas": Mutation(
+        scaling,
+        "rescale_ordinals",
+        lambda _real: lambda _kind, draft, _before, _after: draft,
+        _ON_STABLE,
+        policy="plain-main",
+        faults="scaling",
+    ),
+    "a way back writes a partition that holds nothing": Mutation(
+        partition,
+        "_omits_partition",
+        lambda _real: lambda _inputs, _draft: False,
+        "no published spec makes the controller get stuck",
+        policy="roles-main",
+        seed=2,
+    ),
+    "an object goes before its requests have ended": Mutation(
+        transitions,
+        "_facts_for",
+        lambda real: lambda *args: tuple(fact for fact in real(*args) if fact.type is not FactType.DRAINED),
+        "no pod is deleted while its revision is draining requests",
+        policy="parallel-routed-v1.0",
+        faults="none",
+    ),
+    "what a gate saw is not kept": Mutation(
+        next_gate,
+        "with_confirmed_split",
+        lambda _real: lambda _kind, _history, state: state,
+        _ENDS,
+        policy="parallel-main",
+        faults="none",
+    ),
+    "no room is made where there is none": Mutation(
+        limits,
+        "_count_kept_in_round",
+        lambda _real: lambda _now, _name, rounds: rounds.count,
+        _ENDS,
+        policy="no-room-v1.0",
+        faults="none",
+    ),
+    "a candidate goes at once": Mutation(
+        lifecycle,
+        "_shrink_to_approved",
+        _gone_at_once,
+        "a graph is scaled to zero before it is removed",
+        policy="parallel-main",
+    ),
+    "a candidate keeps its number under other replicas": Mutation(
+        lifecycle,
+        "_rescaled_partition",
+        lambda _real: lambda _kind, draft, _before: draft.state.partition or {},
+        _ENDS,
+        policy="parallel-main",
+        seed=9,
+    ),
+}

@@ -1,0 +1,185 @@
+"""The `simulate` command: it takes two manifests and prints a timeline and a verdict."""
+
+import json
+import re
+from datetime import datetime, timedelta
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from typer.testing import CliRunner, Result
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.errors import BadSettings
+from gitops_rollout.cli.app import app
+from gitops_rollout.preview.simulate.faults import fault_descriptions
+from gitops_rollout.preview.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from gitops_rollout.preview.simulate.invariants.excuses import Excuse
+from tests.planner.support.routed import ALL_GATES
+from tests.preview.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source
+from tests.preview.simulate.support.policies import PLAIN, ROUTED
+from tests.preview.simulate.support.runs import workload
+from tests.project.checkout import ROOT
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def files(tmp_path: Path) -> Path:
+    (tmp_path / "before.yaml").write_bytes(workload("a"))
+    (tmp_path / "after.yaml").write_bytes(workload("b"))
+    (tmp_path / "plain.yaml").write_text(PLAIN)
+    (tmp_path / "routed.yaml").write_text(ROUTED)
+    return tmp_path
+
+
+def simulate(files: Path, *words: str, after: str = "after.yaml") -> Result:
+    command = ["simulate", str(files / "before.yaml"), str(files / after), *words]
+    return CliRunner().invoke(app, command)
+
+
+def test_change_is_simulated_to_completion(files: Path) -> None:
+    result = simulate(files, "--policy", str(files / "plain.yaml"))
+    assert result.exit_code == 0
+    assert [line for line in result.stdout.splitlines() if "merges complete" in line]
+    assert "record the new revision r" in result.stdout
+    assert result.stdout.splitlines()[-1].startswith("Passed")
+
+
+def test_merged_gates_follow_the_policy(files: Path) -> None:
+    result = simulate(files, "--kthena", "main", "--policy", str(files / "routed.yaml"), "-o", "json")
+    merged = [row["does"] for row in json.loads(result.stdout)["timeline"] if row["who"] == "people"]
+    assert [action.removeprefix("merges ") for action in merged] == ["attach", *ALL_GATES]
+
+
+@pytest.mark.parametrize("words", [(), ("--faults", "some", "--seed", "6")])
+def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...]) -> None:
+    specs = ROOT / "examples/05-canary-by-requests/specs"
+    files.joinpath("before.yaml").write_bytes((specs / "chat.yaml").read_bytes())
+    files.joinpath("after.yaml").write_bytes((specs / "chat.yaml").read_bytes().replace(b"0.10.1", b"0.10.2"))
+    policies = [f"--policy={specs / name}.yaml" for name in ("rollout", "route", "picker")]
+    assert simulate(files, "--kthena", "main", *policies, *words).exit_code == 0
+
+
+def test_docs_list_every_fault_and_invariant() -> None:
+    page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
+    listed = re.findall(r"`([a-z]+(?:-[a-z]+)+)`(†?)", page.partition("## Invariants")[2])
+    assert sorted(listed) == sorted(
+        (invariant.id, "†" if invariant.needs_careful_users else "")
+        for invariant in (*INVARIANTS, *PASS_AND_RUN_INVARIANTS)
+    )
+    assert [name for name, what in fault_descriptions().items() if name not in page or what not in page] == []
+
+
+def test_docs_list_every_excuse() -> None:
+    page = (ROOT / "docs/internals/simulator.md").read_text(encoding="utf-8")
+    assert [excuse for excuse in Excuse if f"| `{excuse}` |" not in page] == []
+
+
+def test_verdict_counts_only_the_invariants_and_ticks_that_were_judged(files: Path) -> None:
+    words = ("--faults", "edits", "--seed", "1")
+    run = json.loads(simulate(files, *words, "-o", "json").stdout)
+    text = simulate(files, *words).stdout
+    counts = run["invariants"]["protected-ordinals-stay"]
+    assert counts["excuses"] == {"careless-user": counts["excused"]}
+    assert counts["judged"] + counts["excused"] == run["steps"]
+    assert not run["invariants"].keys() & {"every-component-serves", "partitions-fit", "policy-is-coherent"}
+    assert (
+        f"protected-ordinals-stay: judged {counts['judged']} of {run['steps']} ticks; excused by careless"
+        in text
+    )
+    assert f"Passed: {sum(ticks['judged'] > 0 for ticks in run['invariants'].values())} invariants" in text
+
+
+def test_equal_seeds_give_equal_output(files: Path) -> None:
+    words = ("--faults", "all", "--seed", "3", "-o", "json")
+    assert simulate(files, *words).stdout == simulate(files, *words).stdout
+
+
+def test_svg_is_well_formed_and_names_the_gates(files: Path) -> None:
+    svg = files / "run.svg"
+    simulate(files, "--kthena", "main", "--policy", str(files / "routed.yaml"), "--svg", str(svg))
+    texts = [element.text for element in ElementTree.parse(svg).iter("{http://www.w3.org/2000/svg}text")]
+    assert {"replicas", "traffic", "canary", "half-traffic", "complete"} <= set(texts)
+
+
+def test_suspended_rollout_holds_without_a_violation(files: Path) -> None:
+    (files / "held.yaml").write_text(f"{PLAIN}  suspend: true\n")
+    result = simulate(files, "--policy", str(files / "held.yaml"))
+    assert (result.exit_code, "The rollout is held at stable" in result.stdout) == (0, True)
+
+
+@pytest.mark.parametrize("version", [*Kthena])
+def test_source_partition_holds_the_rollout_without_a_violation(files: Path, version: Kthena) -> None:
+    held = b"  rolloutStrategy: {rollingUpdateConfiguration: {partition: 2}}\n  template:"
+    for name, image in (("before.yaml", "a"), ("after.yaml", "b")):
+        (files / name).write_bytes(workload(image).replace(b"  template:", held))
+    report = json.loads(simulate(files, "--kthena", version, "-o", "json").stdout)
+    assert (report["fine"], "partition 2" in report["holds"]) == (True, True)
+
+
+def test_controller_of_another_kind_is_refused(files: Path) -> None:
+    error = simulate(files, "--controller", "grove").exception
+    assert isinstance(error, BadSettings)
+    assert "v1.0" in str(error)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "code"),
+    [
+        (b"kind: [", workload("b"), 3),
+        (workload("a"), b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\n", 3),
+        (workload("a") + b"---\n" + workload("a").replace(b"chat", b"talk"), workload("b"), 3),
+    ],
+    ids=["unreadable", "another workload", "two workloads"],
+)
+def test_invalid_manifests_are_refused(files: Path, before: bytes, after: bytes, code: int) -> None:
+    (files / "before.yaml").write_bytes(before)
+    (files / "after.yaml").write_bytes(after)
+    result = simulate(files)
+    assert (result.exit_code, "refused" in result.stderr) == (code, True)
+
+
+def test_relative_paths_and_hidden_folders_are_accepted(files: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (files / ".here").mkdir()
+    (files / "before.yaml").rename(files / ".here/before.yaml")
+    monkeypatch.chdir(files / ".here")
+    words = ["simulate", "before.yaml", "../.here/../after.yaml", "--policy", "../plain.yaml"]
+    result = CliRunner().invoke(app, words)
+    assert (result.exit_code, "after.yaml" in result.stdout, ".." in result.stdout) == (0, True, False)
+
+
+def test_missing_file_or_unknown_fault_is_a_usage_error(files: Path) -> None:
+    assert isinstance(simulate(files, after="nothing.yaml").exception, BadSettings)
+    assert isinstance(simulate(files, "--faults", "typo").exception, BadSettings)
+
+
+def simulate_with_gpus(files, capacity, *words):
+    source = gpu_source("serving", capacity, replicas=2)
+    for name, manifest in source.manifests.items():
+        (files / f"{name}.yaml").write_bytes(manifest)
+    (files / "policy.yaml").write_bytes(source.attachments["policy.yaml"])
+    return simulate(files, "--policy", str(files / "policy.yaml"), *words)
+
+
+def test_without_a_spare_gpu_each_replica_takes_one_load(files: Path) -> None:
+    result = simulate_with_gpus(files, NO_SURGE, "--spare-gpus", "0", "--load-time", "40m", "-o", "json")
+    assert result.exit_code == 0
+    first, *_, last = (datetime.fromisoformat(row["time"]) for row in json.loads(result.stdout)["timeline"])
+    assert (last - first) // timedelta(minutes=40) == 2
+
+
+def test_a_policy_that_needs_a_spare_gpu_fails_and_names_the_shortage(files: Path) -> None:
+    result = simulate_with_gpus(files, SURGE_ONE, "--spare-gpus", "0")
+    assert result.exit_code == 1
+    assert "waits for room for 1 GPU" in " ".join(result.output.split())
+
+
+@pytest.mark.parametrize(
+    "option", ["--spare-gpus=1", "--spare-gpus=-1", "--load-time=soon", "--load-time=25h"]
+)
+def test_unusable_gpu_options_are_refused(files: Path, option: str) -> None:
+    """The workload requests no GPU."""
+    result = simulate(files, option)
+    assert result.exit_code == 2 or isinstance(result.exception, BadSettings)
+    assert option.partition("=")[0] in f"{result.output}{result.exception}"

@@ -1,0 +1,5 @@
+"""Fixtures shared with the tests of the cluster."""
+
+from tests.cluster.conftest import canary, groups
+
+__all__ = ["canary", "groups"]

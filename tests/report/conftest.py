@@ -1,5 +1,0 @@
-"""Reuse the fixture of the reconciler's tests."""
-
-from tests.reconcile.conftest import world
-
-__all__ = ["world"]

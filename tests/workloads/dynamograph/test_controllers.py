@@ -1,0 +1,78 @@
+"""Which operator modes (managed, Grove, LWS) may run a graph, and how that affects validation.
+
+The graph's annotations take precedence over the `dynamo` setting. Without either, every mode that fits the
+graph is possible.
+"""
+
+import pytest
+
+from gitops_rollout.api.controllers import Dynamo, parse_dynamo_mode
+from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS, possible_controllers
+from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
+from tests.workloads.dynamograph.manifests import accepted, annotated, component, graph
+
+
+@pytest.mark.parametrize(
+    ("several", "annotation", "told", "ways"),
+    [
+        (False, {}, None, "managed"),
+        (True, {}, None, "lws grove"),
+        (True, {"enable_grove": "false"}, None, "lws"),
+        (True, {"enable_grove": "true"}, None, "grove"),
+        (False, {"workload_provider": "grove"}, Dynamo.LWS, "grove"),
+        (True, {"workload_provider": "component"}, Dynamo.GROVE, "lws"),
+        (True, {}, Dynamo.MANAGED, "lws"),
+        (False, {}, Dynamo.LWS, "managed"),
+        (False, {}, Dynamo.GROVE, "grove"),
+        (False, {"enable_grove": "false"}, Dynamo.GROVE, "managed"),
+        (True, {}, Dynamo.PROPOSAL, "proposal"),
+    ],
+)
+def test_annotations_select_the_operator_mode_before_the_settings(
+    several: bool, annotation: dict[str, str], told: Dynamo | None, ways: str
+) -> None:
+    worker = component(multinode={"nodeCount": 2}) if several else component()
+    spec = accepted(annotated(graph(worker), **annotation))
+    assert (
+        " ".join(controller.mode for controller in possible_controllers(told, spec.text, spec.controls))
+        == ways
+    )
+
+
+def test_every_operator_mode_has_a_controller_entry() -> None:
+    assert [*CONTROLLERS] == [*Dynamo]
+    assert all(row.mode is way for way, row in CONTROLLERS.items())
+
+
+def test_unknown_mode_is_refused_with_the_list_of_modes() -> None:
+    with pytest.raises(ValueError, match="managed, grove, lws, proposal"):
+        parse_dynamo_mode("argo")
+
+
+@pytest.mark.parametrize(
+    ("annotation", "told", "found"),
+    [
+        ({}, None, "warned"),
+        ({}, Dynamo.GROVE, ""),
+        ({}, Dynamo.MANAGED, "refused"),
+        ({"enable_grove": "false"}, None, "refused"),
+        ({"workload_provider": "grove"}, Dynamo.LWS, ""),
+    ],
+)
+def test_a_field_of_grove_is_refused_where_grove_does_not_run_the_graph(
+    annotation: dict[str, str], told: Dynamo | None, found: str
+) -> None:
+    value = annotated(graph(priorityClassName="high"), **annotation)
+    checked = DynamoGraphKind(told).check(value, "serving")
+    codes = {"refused": checked.problems, "warned": checked.warnings}
+    assert [
+        outcome for outcome in codes if any(p.code == "GROVE_ONLY" for p in codes[outcome])
+    ] == found.split()
+
+
+def test_long_name_is_accepted_when_the_settings_rule_out_grove() -> None:
+    value = graph(component("d" * 40, multinode={"nodeCount": 2}))
+    assert [bool(DynamoGraphKind(mode).check(value, "serving").problems) for mode in (None, Dynamo.LWS)] == [
+        True,
+        False,
+    ]

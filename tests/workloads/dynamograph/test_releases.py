@@ -1,0 +1,134 @@
+"""The rules that only some releases of Dynamo's operator have."""
+
+import pytest
+
+from gitops_rollout.api.impact import Verdict
+from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
+from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
+from gitops_rollout.workloads.validation.upstream import UpstreamRules
+from tests.workloads.checker import KindChecker
+from tests.workloads.dynamograph.manifests import (
+    accepted,
+    alpha_graph,
+    annotated,
+    component,
+    frontend,
+    gpu_pod,
+    graph,
+    refused,
+    service,
+    update,
+    warned,
+)
+from tests.workloads.dynamograph.role_manifests import (
+    IMAGE,
+    NAMED,
+    OVERRIDE,
+    alpha,
+    beta,
+    by_role,
+    lpx,
+    shared,
+    with_sidecar,
+)
+from tests.workloads.modelserving.manifests import pod
+
+RELEASES = ("v1.4", "v1.5", "v1.6", "v1.7", "v1.10")
+SINCE_1_6 = RELEASES[2:]
+PICKERS = component("picker", "epp", podTemplate=pod(IMAGE), replicas=2)
+
+
+def under(release):
+    return KindChecker(DynamoGraphKind(upstream=UpstreamRules(version=release)))
+
+
+def accepting_releases(manifest):
+    return tuple(release for release in RELEASES if under(release).checked(manifest).spec is not None)
+
+
+@pytest.mark.parametrize(
+    ("manifest", "releases"),
+    [
+        (beta(shared(roles=NAMED)), RELEASES[1:]),
+        (beta(by_role()), SINCE_1_6),
+        (alpha(by_role()), SINCE_1_6),
+        (beta(lpx()), SINCE_1_6),
+        (alpha(lpx()), SINCE_1_6),
+        (graph(PICKERS, component()), SINCE_1_6),
+        (annotated(graph(), grove_update_strategy="Coherent"), SINCE_1_6),
+        (annotated(beta(shared()), workload_provider="disaggregatedset"), RELEASES[3:]),
+        (beta(by_role(with_sidecar(pod(IMAGE)))), RELEASES[3:]),
+    ],
+)
+def test_a_newer_feature_needs_no_setting_and_is_refused_by_older_releases(manifest, releases):
+    assert warned(manifest) == []
+    assert accepting_releases(manifest) == releases
+
+
+@pytest.mark.parametrize(
+    ("manifest", "releases"),
+    [
+        (graph(frontend(multinode={"nodeCount": 2})), RELEASES[:2]),
+        (beta(component(podTemplate=with_sidecar(pod(IMAGE), restartPolicy="Never"))), RELEASES[:2]),
+        (beta(component(podTemplate=pod(IMAGE, readinessProbe={"periodSeconds": 5}))), RELEASES[:3]),
+        (annotated(beta(lpx()), grove_update_strategy="OnDelete"), ("v1.6",)),
+        (beta(component(multinode={"leader": {}})), ()),
+    ],
+)
+def test_a_refusal_by_newer_releases_is_a_warning_unless_the_release_is_named(manifest, releases):
+    (warning,) = accepted(manifest).warnings
+    assert "`dynamoVersion` is not set" in warning.message
+    assert accepting_releases(manifest) == releases
+
+
+def test_a_picker_with_a_configuration_has_one_replica_in_every_release():
+    legacy = PICKERS | {"eppConfig": {"configMapRef": {"name": "picker", "key": "config"}}}
+    assert refused(graph(legacy)) == [("spec.components[0].replicas", "RANGE")]
+
+
+def test_the_node_count_is_immutable_from_1_6_on():
+    old, new = beta(shared(2)), beta(shared(4))
+    rejecting = [release for release in RELEASES if under(release).update(old, new).verdict is Verdict.REJECT]
+    assert tuple(rejecting) == SINCE_1_6
+    impact = update(old, new)
+    assert (impact.verdict, impact.warnings[0].code) == (Verdict.RESTART, "IMMUTABLE")
+    assert DynamoGraphKind().check_update(accepted(old).text, accepted(old).controls, accepted(new)) == ()
+
+
+def test_the_minimum_in_a_provider_override_is_immutable():
+    def with_override(**value):
+        return beta(shared(providerOverride=OVERRIDE | {"value": value}))
+
+    old = with_override(minAvailable=2)
+    assert under("v1.7").update(old, with_override(minAvailable=1)).verdict is Verdict.REJECT
+    budgeted = with_override(minAvailable=2, rollingUpdate={"maxUnavailable": 2})
+    assert under("v1.7").update(old, budgeted).verdict is Verdict.CONTROL_ONLY
+
+
+@pytest.mark.parametrize(
+    ("annotations", "adds_gpus"),
+    [
+        ({"workload_provider": "component"}, True),
+        ({"workload_provider": "disaggregatedset"}, False),
+        ({"enable_grove": "false", "enable_disaggregatedset": "true"}, False),
+    ],
+)
+def test_a_disaggregated_set_leaves_no_old_workers_behind(annotations, adds_gpus):
+    old, new = (
+        annotated(beta(by_role(gpu_pod(1, image))), **annotations) for image in (IMAGE, "engine:1.7.0")
+    )
+    assert ["are ADDED" in warning.message for warning in update(old, new).warnings] == [adds_gpus]
+
+
+def test_a_null_field_of_v1alpha1_is_dropped_with_a_warning():
+    spec = accepted(alpha_graph({"decode": service(subComponentType=None)}))
+    assert spec.text == accepted(alpha_graph()).text
+    assert [(warning.path, warning.code) for warning in spec.warnings] == [
+        ("spec.services.decode.subComponentType", "NO_EFFECT")
+    ]
+    assert refused(graph(component(modelRef=None))) == [("spec.components[0].modelRef", "TYPE")]
+
+
+@pytest.mark.parametrize("written", ["1.6", "v1.6", "V1.6.2", "1.6.0-rc1"])
+def test_a_release_is_named_by_its_minor_version(written):
+    assert parse_dynamo_version(written) == "v1.6"
