@@ -17,6 +17,7 @@ from gitops_rollout.output.render.workload import copy_path
 from gitops_rollout.output.workload_folder import MAX_FOLDER_VERSIONS, WorkloadLocation
 from gitops_rollout.planner.state import rollout_file
 from gitops_rollout.planner.state.gate import targets_former_stable
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.workloads.revisions.record import Revision, read_controller_revision, read_copy
 
@@ -112,5 +113,5 @@ class Lineage:
 def parse_state(key: WorkloadKey, raw: bytes) -> State | None:
     try:
         return rollout_file.parse_rollout_file(key, {rollout_file.NAME: raw}).state
-    except rollout_file.BadRolloutFile:
+    except BadRolloutFile:
         return None

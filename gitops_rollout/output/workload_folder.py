@@ -16,6 +16,7 @@ from gitops_rollout.output.render.traffic import ROUTE_PATHS
 from gitops_rollout.output.render.workload import generated_paths, workload_path
 from gitops_rollout.planner.state import rollout_file
 from gitops_rollout.planner.state.inputs import FolderContents
+from gitops_rollout.planner.state.migrations import BadRolloutFile, NewerRolloutFile
 from gitops_rollout.planner.state.model import RolloutFile
 from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.workloads.protocol import Kind
@@ -80,8 +81,8 @@ class WorkloadLocation:
         files = self.files(commit)
         try:
             file = rollout_file.parse_rollout_file(self.key, files)
-        except rollout_file.BadRolloutFile as error:
-            newer = isinstance(error, rollout_file.NewerRolloutFile)
+        except BadRolloutFile as error:
+            newer = isinstance(error, NewerRolloutFile)
             return FolderAtCommit(commit, files, None, str(error), newer)
         generated = {
             path: files[path] for path in generated_paths(self.kind, self.key, file.state) if path in files

@@ -61,8 +61,8 @@ from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.external_checks import due_probes
 from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
-from gitops_rollout.planner.state.format_version import FORMAT
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inherited import NOTHING_INHERITED
 from gitops_rollout.planner.state.inputs import (
     CommandKind,
     PlanInput,
@@ -464,15 +464,15 @@ def needs_commit(plan: Plan, published: PublishedState) -> bool:
 def stamp_plan(plan: Plan, seq: int, source_commit: str, now: datetime) -> Plan:
     """Stamp a changed plan with its sequence number, the source commit and the time.
 
-    The live object's UID and the current format are recorded here too, because neither justifies a commit by
-    itself: it would outdate the open gate.
+    The live object's UID is recorded here too, and the inherited rules end. Neither justifies a commit by
+    itself, which would outdate the open gate.
     """
     state = plan.state
     return replace(
         plan,
         state=replace(
             state,
-            format=FORMAT,
+            inherited=NOTHING_INHERITED,
             formerSizes=state.has_former_sizes,
             seq=seq,
             workload=replace(state.workload, uid=state.workload.uid or plan.seen.uid or None),

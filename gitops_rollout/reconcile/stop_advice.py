@@ -14,7 +14,8 @@ from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state.emergency_stop import MARK, EmergencyStop
-from gitops_rollout.planner.state.rollout_file import BadRolloutFile, parse_rollout_file
+from gitops_rollout.planner.state.migrations import BadRolloutFile
+from gitops_rollout.planner.state.rollout_file import parse_rollout_file
 from gitops_rollout.reconcile.guards.live_changes import Effect, LiveChange, LiveChanges
 from gitops_rollout.reconcile.guards.stop_marks import is_recorded
 from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED, StopStep

@@ -13,7 +13,9 @@ from gitops_rollout.planner.state.model import State
 def list_keys():
     """Return sorted lines. The stored policy is listed by its fields, from which its keys are made."""
     roots = {"state": State, "approved": Approval, "policy": Policy}
-    return sorted({line for name, root in roots.items() for line in walk(root, name)})
+    return sorted(
+        {line for name, root in roots.items() for line in walk(root, name) if ".inherited" not in line}
+    )
 
 
 def walk(annotation, path):

@@ -33,9 +33,9 @@ from gitops_rollout.forge.providers.github import GitHub
 from gitops_rollout.forge.providers.gitlab import GitLab
 from gitops_rollout.infra.net.http import HttpResponse
 from gitops_rollout.infra.ports import Forge
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.rollout_file import (
     NAME,
-    BadRolloutFile,
     highest_seq,
     parse_rollout_file,
     serialize_rollout_file,

@@ -80,9 +80,9 @@ def read_view(files, name):
             if selector.items() <= _read_labels(value).items():
                 traffic.update(own)
     ids = {values: revision for revision, values in by_id.items()}
-    leaving = by_id.get(state["candidate"]) if state["candidate"] != state["offered"] else None
-    has_begun = state["candidate"] is not None and leaving is None
-    return View(stable, by_id.get(state["offered"]), pods, frozenset(traffic), ids, leaving, has_begun)
+    leaving = by_id.get(state.get("candidate")) if state.get("candidate") != state.get("offered") else None
+    has_begun = state.get("candidate") is not None and leaving is None
+    return View(stable, by_id.get(state.get("offered")), pods, frozenset(traffic), ids, leaving, has_begun)
 
 
 def _read_template(workload):

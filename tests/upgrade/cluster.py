@@ -113,7 +113,7 @@ def replay(stage, monkeypatch):
         if (
             planned
             and path in gitrepo.paths(output)
-            and yaml.safe_load(gitrepo.read(output, "main", path))["state"]["offered"]
+            and yaml.safe_load(gitrepo.read(output, "main", path))["state"].get("offered")
         ):
             Scalers(stage.server, stage.namespace).plan("chat", "Worker", planned)
             planned = 0
@@ -123,7 +123,9 @@ def replay(stage, monkeypatch):
     # The API server assigns UIDs and write times itself. With another UID than recorded the object counts as
     # re-created, and a write time after the recording's clock delays every drain.
     uid = (
-        stage.live(workload["kind"], record["metadata"]["name"])["metadata"]["uid"] if workload["uid"] else ""
+        stage.live(workload["kind"], record["metadata"]["name"])["metadata"]["uid"]
+        if workload.get("uid")
+        else ""
     )
     written = f'"time": "{stage.now:%Y-%m-%dT%H:%M:%SZ}"'
 

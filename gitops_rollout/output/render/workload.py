@@ -36,7 +36,12 @@ from gitops_rollout.planner.state.approvals import Approval
 from gitops_rollout.planner.state.gate import Gate, everything_approved
 from gitops_rollout.planner.state.model import Fence, Graph, RolloutFile, State, encode_partition
 from gitops_rollout.planner.state.phase import RolloutPhase
-from gitops_rollout.planner.state.rollout_file import render_fenced_folder
+from gitops_rollout.planner.state.rollout_file import (
+    NAME,
+    add_approval,
+    render_fenced_folder,
+    serialize_rollout_file,
+)
 from gitops_rollout.planner.state.router_bindings import ROUTER_POLICY_PATH, router_policy_body
 from gitops_rollout.planner.strategies import graphs, own_sizes
 from gitops_rollout.planner.strategies.planned_counts import apply_to_controls
@@ -74,7 +79,7 @@ def render_workload_folder(
     # The fence's digest and the seal (a checksum) are left empty here, and computed when the file is
     # rendered.
     file = RolloutFile(context.key, Fence(state.seq, ""), approved, state, seal="")
-    return render_fenced_folder(file, files)
+    return render_fenced_folder(serialize_rollout_file(file), state.seq, files)
 
 
 def render_gate_folder(
@@ -84,7 +89,8 @@ def render_gate_folder(
 
     The rollout file gets the approval and the next `fence` value, but its state stays unchanged until the
     following pass. A gate that moves replicas also changes the workload objects, so its merge takes effect
-    without a pass. `base` is the fence of the commit that the gate is built on.
+    without a pass. `context` has the files of the commit that the gate is built on, and `base` is its
+    fence.
     """
     published, context = state, context.for_strategy_of(state)
     if gate.partition is not None:
@@ -93,14 +99,13 @@ def render_gate_folder(
         if strategy_traits(context.kind).object_per_revision:
             graphs = graphs_after_step(context.kind, history, state, gate.partition)
         published = replace(state, candidate=state.offered, published=after_merge, graphs=graphs)
-    fence = Fence(state.seq + 1, "")
-    files = _render_files(context, published, history, fence.seq)
+    seq = state.seq + 1
+    files = _render_files(context, published, history, seq)
     if state.strategy is Strategy.RECREATE:
         # A pool's selector follows in the next commit: a merge that changes one may count as void.
-        files |= render_traffic(context, state, history, fence.seq)
-    return render_fenced_folder(
-        RolloutFile(context.key, fence, gate.approval(str(base)), state, seal=""), files
-    )
+        files |= render_traffic(context, state, history, seq)
+    approved = add_approval(context.published_files[NAME], gate.approval(str(base)))
+    return render_fenced_folder(approved, seq, files)
 
 
 def inventory(key: WorkloadKey, history: History, state: State) -> tuple[str, ...]:

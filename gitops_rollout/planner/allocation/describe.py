@@ -14,8 +14,6 @@ from gitops_rollout.planner.traffic import service_share
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import History
 
-_LAST_FORMAT_THAT_SHRANK_EARLY = 3
-
 
 def describe(kind: Kind, history: History, state: State) -> Allocation:
     """Describe a workload in which each revision has its own object."""
@@ -80,9 +78,9 @@ def describe_budget(kind: Kind, state: State, stable_size: Counts) -> Budget:
 
 
 def shrinks_early(state: State) -> bool:
-    """Return `Budget.shrinks_early`. It also keeps the gate valid that an earlier release has opened."""
+    """Return `Budget.shrinks_early`."""
     is_limited = state.accepted.parsed_policy.capacity.max_surge is not None
-    return not is_limited or state.format <= _LAST_FORMAT_THAT_SHRANK_EARLY
+    return not is_limited or state.inherited.shrinks_early
 
 
 def _find_division(kind: Kind, state: State) -> Division:

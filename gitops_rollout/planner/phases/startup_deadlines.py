@@ -12,13 +12,10 @@ _PULL_SECONDS = 600
 """For the sync, the image and init containers, which all come before a startup probe begins."""
 
 
-_FIRST_FORMAT = 5
-
-
 def record_deadlines(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Store the extended timeouts of the running rollout in `State.deadlines`."""
     state = builder.state
-    if state.candidate is None or (state.format < _FIRST_FORMAT and state == builder.previous):
+    if state.candidate is None or (state.inherited.lacks_deadlines and state == builder.previous):
         return builder  # an upgrade alone is not worth a commit
     policy = inputs.desired.policy
     if policy is None and builder.previous is not None and builder.previous.candidate == state.candidate:

@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import mapping
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state import rollout_file
 from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.router_bindings import (
     ROUTER_POLICY_PATH,
     RouterPolicy,
@@ -46,7 +47,7 @@ def policy_to_send(key: WorkloadKey, files: Mapping[str, bytes]) -> tuple[int, b
     """
     try:
         state = rollout_file.parse_rollout_file(key, files).state
-    except rollout_file.BadRolloutFile:
+    except BadRolloutFile:
         return None
     policy, bindings, raw = state.routerPolicy, state.bindings, files.get(ROUTER_POLICY_PATH)
     if policy is None or bindings is None or raw is None:

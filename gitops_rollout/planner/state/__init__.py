@@ -1,9 +1,9 @@
 """The planner's data model.
 
 Start with `model`, which defines the content of `rollout.yaml`; `rollout_file` parses and serializes it, and
-`format_version` numbers its format. `inputs` holds the planner's inputs, and `builder` the state under
-construction. `gate` defines gates and steps, `facts` the cluster observations, and `partition_math` the
-arithmetic of steps.
+`format_version` numbers its format. `migrations` reads older formats, and sets the rules that are `inherited`
+from them. `inputs` holds the planner's inputs, and `builder` the state under construction. `gate` defines
+gates and steps, `facts` the cluster observations, and `partition_math` the arithmetic of steps.
 
 The other modules each cover one part of the state:
 

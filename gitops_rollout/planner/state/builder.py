@@ -12,7 +12,7 @@ from gitops_rollout.planner.state.abort import Abort, Cause, write_abort, write_
 from gitops_rollout.planner.state.approvals import Approval, Approvals
 from gitops_rollout.planner.state.autoscaling import Autoscaling
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
-from gitops_rollout.planner.state.format_version import FORMAT
+from gitops_rollout.planner.state.inherited import NOTHING_INHERITED, Inherited
 from gitops_rollout.planner.state.kept_fields import KeptField
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.model import Published, State, encode_partition
@@ -85,7 +85,9 @@ class PlanBuilder:
 
     def with_current_sizes(self) -> PlanBuilder:
         """End `State.has_former_sizes`, for a new rollout or a changed `capacity`."""
-        return self.with_state(format=FORMAT, formerSizes=False) if self.state.has_former_sizes else self
+        if not self.state.has_former_sizes:
+            return self
+        return self.with_state(formerSizes=False, inherited=NOTHING_INHERITED)
 
     def with_postponement(self, **changes: Unpack[_PostponementChanges]) -> PlanBuilder:
         """Replace fields of `state.postponed`, if the rollout has that record."""
@@ -216,7 +218,7 @@ def end_attempt(builder: PlanBuilder) -> PlanBuilder:
 
 
 class _StateChanges(TypedDict, total=False):
-    format: int
+    inherited: Inherited
     workload: model.Identity
     accepted: model.Accepted
     stable: str

@@ -39,7 +39,7 @@ class EmergencyStop:
 
     def is_pending(self, *, seq: Json, attempt: Json, candidate: Json, offered: Json) -> bool:
         """Return whether a rollout file with these fields has yet to record it."""
-        if attempt != self.attempt or self.revision not in (candidate, offered):
+        if (attempt or 0) != self.attempt or self.revision not in (candidate, offered):
             return False
         return (self.rejects and offered is not None) or (isinstance(seq, int) and seq <= self.seq)
 

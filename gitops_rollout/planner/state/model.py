@@ -2,7 +2,7 @@
 
 Each workload has one rollout file on the output branch. It records the last approval and everything that the
 service has published (committed to that branch), and it is the only persistent state of a rollout. The field
-names here are the keys of the file, so they cannot be renamed. Start with `State`.
+names here are the keys of the file, so renaming one needs a migration. Start with `State`.
 """
 
 import hashlib
@@ -24,7 +24,8 @@ from gitops_rollout.planner.state.approvals import Approval, Approvals, Promotio
 from gitops_rollout.planner.state.autoscaling import Autoscaling
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
 from gitops_rollout.planner.state.followed_service import SWITCH_WEIGHT, FollowedService
-from gitops_rollout.planner.state.format_version import FORMAT
+from gitops_rollout.planner.state.format_version import RENDERER
+from gitops_rollout.planner.state.inherited import NOTHING_INHERITED, Inherited
 from gitops_rollout.planner.state.kept_fields import KeptField
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.phase import RolloutPhase
@@ -36,12 +37,6 @@ from gitops_rollout.planner.state.stable_answers import StableAnswers
 from gitops_rollout.planner.state.time_limits import TimeLimits
 from gitops_rollout.planner.state.veto import Veto, VetoedOffer
 from gitops_rollout.workloads.routes.pools import Pool
-
-OLDEST_FORMAT = 1
-"""The oldest format that is read. Such a file keeps its format until the workload's next commit."""
-_NO_SURGE_FORMAT = 3
-RENDERER = 1
-"""The version of the rules by which the output's objects are rendered."""
 
 StoredPartition = int | dict[str, int]
 """A partition as stored in the file: a number for a whole workload, or a map by component."""
@@ -265,7 +260,7 @@ class Rejected:
     step: str | None
     why: Literal["declined", "aborted", "failed"]
     said: str = ""
-    """The failed check and its measurements. Omitted from the file if empty."""
+    """The failed check and its measurements."""
     unhealthy: str = ""
     """How the candidate's pods failed, if that was the reason rather than a check."""
 
@@ -278,7 +273,7 @@ class Held:
     insteadOf: str  # noqa: N815  # a key of the rollout file
     """The digest of the source's revision when the command ran."""
     temporary: bool = False
-    """Whether that revision follows the rollback, unless a veto holds it. Omitted from the file if false."""
+    """Whether that revision follows the rollback, unless a veto holds it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -409,7 +404,7 @@ class Health:
     loweredFrom: int = 0  # noqa: N815
     """The traffic weight that it had at this step before it lost replicas."""
     watched: tuple[WatchedPod, ...] = ()
-    """While it does not serve: at most one pod for each component. Omitted from the file if empty."""
+    """While it does not serve: at most one pod for each component."""
     waitingSince: str | None = None  # noqa: N815
     """Set while only room for its pods is missing. The progress deadline starts anew afterwards."""
     nodes: tuple[str, ...] = ()
@@ -436,10 +431,9 @@ class Identity:
 class State:
     """The `state` section of the rollout file. Only the service writes it, and the seal covers it.
 
-    The fields are written in this order.
+    The fields are written in this order, apart from `inherited`. An empty one is omitted.
     """
 
-    format: int = FORMAT
     seq: int
     """The sequence number of the commit that wrote this state. It is never reused."""
     workload: Identity
@@ -458,17 +452,14 @@ class State:
     withdraw: Withdraw | None = None
     """Set while the workload is being deleted."""
     routed: Routed | None = None
-    """Omitted from the file if None, so that the files of workloads without a route stay unchanged."""
     graphs: tuple[Graph, ...] = ()
-    """The objects of stable and the candidate. Omitted if the workload is one object under its own name."""
+    """The objects of stable and the candidate. Empty if the workload is one object under its own name."""
     routerPolicy: RouterPolicy | None = None  # noqa: N815  # a key of the rollout file
     """The last router policy version. It is kept when routers become unmanaged: versions must only grow."""
     bindings: Bindings | None = None
-    """The content of that router policy. Omitted if None."""
+    """The content of that router policy."""
     since: Since
     health: Health | None = None
-    adopted: None = None
-    """Always null. It stays because the seal of every written file covers it."""
     baselines: tuple[Baseline, ...] = ()
     stables: tuple[str, ...] = ()
     """Former stable revisions, newest first. Those in the rollback window need only one gate."""
@@ -512,12 +503,12 @@ class State:
     changedAnswers: CheckVerdict | None = field(default=None, kw_only=True)  # noqa: N815
     """The probe's result that found answers unlike stable's. It outlasts a rollout with downtime."""
     formerSizes: bool = False  # noqa: N815
-    """Keeps `has_former_sizes` true after the file's format has been raised."""
+    """Whether the rollout began under a release for which `maxSurge: 0` could still surge."""
     postponed: Postponement | None = None
     deadlines: dict[str, int] = field(default_factory=dict)
     """The seconds of the timeouts `progress` and `rollback`, where startup probes extend them."""
     origin: Origin | None = None
-    """Omitted if the offered revision's record says the same. While a candidate leaves: its successor."""
+    """None if the offered revision's record says the same. While a candidate leaves: its successor."""
     planned: dict[str, dict[str, PlannedCount]] = field(default_factory=dict)
     """The components that a Dynamo planner scales, by the name of their object."""
     kept: tuple[KeptField, ...] = ()
@@ -545,6 +536,7 @@ class State:
     """Set while a veto, here or in another pipeline, lets only a person start the offered revision."""
     unplacedStable: dict[str, int] = field(default_factory=dict)  # noqa: N815
     """In a return in place: stable's replicas without room, by which `maxUnavailable` is raised."""
+    inherited: Inherited = NOTHING_INHERITED
 
     def veto_of(self, revision: str | None) -> Veto | None:
         return next((veto for veto in self.vetoes if veto.revision == revision and not veto.completed), None)
@@ -641,10 +633,9 @@ class State:
 
     @property
     def has_former_sizes(self) -> bool:
-        """Return whether the rollout began under a release for which `maxSurge: 0` could still surge."""
-        is_older = self.formerSizes or self.format < _NO_SURGE_FORMAT
+        """Return whether `formerSizes` has an effect."""
         is_running = self.phase is not RolloutPhase.IDLE
-        return is_older and is_running and self.accepted.parsed_policy.capacity.forbids_surge
+        return self.formerSizes and is_running and self.accepted.parsed_policy.capacity.forbids_surge
 
     @property
     def is_superseded(self) -> bool:

@@ -21,9 +21,6 @@ from gitops_rollout.planner.state.partition_math import lowest_partition
 from gitops_rollout.workloads.guarantees import OrdinalScope
 from gitops_rollout.workloads.registry import workload_ref
 
-_HELD_FORMAT = 7
-"""The gate that an earlier release has opened stays open, with its warning."""
-
 
 def count_renumbered(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> Gate | None:
     """Add to a gate the replicas of stable that its merge restarts only to fill gaps below the partition."""
@@ -46,7 +43,7 @@ def hold_for_gaps(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) ->
 
     Like a freeze, this holds no abort, no rollback and no round that has begun.
     """
-    if gate is None or not gate.renumbered or builder.state.format < _HELD_FORMAT:
+    if gate is None or not gate.renumbered or builder.state.inherited.ignores_ordinal_gaps:
         return inputs
     remedy = (
         f"raise the replicas by {max(gate.renumbered.values())} and lower them again once all are ready, or "

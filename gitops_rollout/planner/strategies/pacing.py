@@ -27,9 +27,6 @@ from gitops_rollout.planner.traffic.routing import component_splits
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import History
 
-_PACED_FORMAT = 5
-"""The gate that an earlier release has opened stays as it is."""
-
 
 def limit_to_round(kind: Kind, state: State, gate: Gate) -> Gate:
     """Return the gate of a step's next round, or `gate` if the step is taken at once."""
@@ -132,7 +129,7 @@ def _can_pace(kind: Kind, state: State) -> bool:
 
 
 def has_paced_rounds(kind: Kind, state: State) -> bool:
-    if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < _PACED_FORMAT:
+    if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.inherited.skips_pacing:
         return False
     if gates.targets_former_stable(state):
         return False

@@ -30,13 +30,11 @@ from gitops_rollout.workloads.autoscalers.counts import (
 )
 from gitops_rollout.workloads.protocol import DEFAULT_REPLICAS
 
-_PLANNED_FORMAT = 4
-
 
 def update_planned_counts(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Bring the record of every planned component in line with the rest of the state."""
     state = builder.state
-    is_inherited = state.format < _PLANNED_FORMAT and state.phase is not RolloutPhase.IDLE
+    is_inherited = state.inherited.lacks_planned_counts and state.phase is not RolloutPhase.IDLE
     if is_inherited and not state.planned and inputs.observation.answer_to(LIVE) is not Answer.NO:
         return builder  # a commit would replace the gate that an earlier release has opened
     if state.planned and state.phase is RolloutPhase.IDLE and state.autoscaling is None:

@@ -18,7 +18,8 @@ from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state.facts import Answer, Finding, SyncState
 from gitops_rollout.planner.state.inputs import PublishedState
-from gitops_rollout.planner.state.rollout_file import BadRolloutFile, parse_rollout_file
+from gitops_rollout.planner.state.migrations import BadRolloutFile
+from gitops_rollout.planner.state.rollout_file import parse_rollout_file
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
 from gitops_rollout.workloads.protocol import Kind
 

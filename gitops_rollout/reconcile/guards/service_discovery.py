@@ -33,9 +33,6 @@ from gitops_rollout.workloads.observation.pod_labels import PodLabels
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.record import Revision
 
-_PRECAUTIONS_FORMAT = 5
-_FIRST_FORMAT = 4
-
 
 def follow_services(
     surroundings: Surroundings,
@@ -62,11 +59,11 @@ def follow_services(
         selector_overlap.track_joining(each, before, state, observation, inputs.now) for each in finder.find()
     )
     # An upgrade alone makes no commit, which would rebuild an open gate, unless an address has callers.
-    is_upgrade = state.format < _PRECAUTIONS_FORMAT and state == before and published.is_untouched
+    is_upgrade = state.inherited.lacks_service_precautions and state == before and published.is_untouched
     addresses = [("Service", service.name) for service in services if service.is_generated]
     if (
         is_upgrade
-        and state.format < _FIRST_FORMAT
+        and state.inherited.lacks_addresses
         and not any(build_finder(git, inputs.key, state, LiveSenders()).to(addresses, are_removed=True))
     ):
         return planned

@@ -15,8 +15,8 @@ from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.output.render.root import OTHERS
 from gitops_rollout.planner.state.kept_fields import Limits
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.rollout_file import BadRolloutFile
 from gitops_rollout.planner.strategies import autoscaling, graphs
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
 from gitops_rollout.reconcile.objects.stored_objects import read_state

@@ -57,7 +57,6 @@ from gitops_rollout.workloads.values import without
 Changes = dict[str, bytes | None]
 _KUSTOMIZATION = "kustomization.yaml"
 _PREFIX = "service-"
-_FIRST_FORMAT = 5
 _SEARCHED_COMMITS = 100
 _WARN_AFTER = timedelta(minutes=15)
 
@@ -139,8 +138,7 @@ class ServiceMover:
 
 def _list_followers(report: WorkloadReport) -> set[str]:
     state = report.state
-    # An older release would undo the move, and may still be the one that plans this workload.
-    if state is None or state.format < _FIRST_FORMAT:
+    if state is None or state.inherited.keeps_services_in_place:
         return set()
     route = routing.effective_route(state)
     return {*(route.services if route else ()), *(service.name for service in state.followed_services)}

@@ -5,8 +5,9 @@ from functools import lru_cache
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.output.render.root import OTHERS
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.rollout_file import NAME, BadRolloutFile, parse_rollout_file
+from gitops_rollout.planner.state.rollout_file import NAME, parse_rollout_file
 from gitops_rollout.reconcile.objects.passthrough import PassThrough, object_path
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.source.parsed_source import ObjectKey

@@ -15,6 +15,7 @@ from gitops_rollout.infra.ports import CommitInfo
 from gitops_rollout.output.commit_message import CHANGED_BY, read_trailers
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.state import rollout_file
+from gitops_rollout.planner.state.migrations import BadRolloutFile
 from gitops_rollout.planner.state.model import RolloutFile, State
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.attribution import changed_aspect
@@ -138,7 +139,7 @@ def _read_rollout_file(location: WorkloadLocation, commit: str) -> RolloutFile |
     raw = location.repository.read(commit, f"{location.folder}/{rollout_file.NAME}")
     try:
         return rollout_file.parse_rollout_file(location.key, {rollout_file.NAME: raw or b""})
-    except rollout_file.BadRolloutFile:
+    except BadRolloutFile:
         return None
 
 

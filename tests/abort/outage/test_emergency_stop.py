@@ -199,7 +199,7 @@ def test_stop_does_not_apply_a_step_that_the_cluster_has_not_got(new_canary, rou
     canary = new_canary(route, applies=applies, soak="6m").start()
     stage, pods = canary.stage, canary.uids()
     stage.settings["pipelines"][0]["apply"] = False
-    while canary.state()["published"]["step"] != "100pct":
+    while canary.state()["published"].get("step") != "100pct":
         canary.any_pass()
     stage.settings["pipelines"][0]["apply"] = applies
     with canary.without_git():

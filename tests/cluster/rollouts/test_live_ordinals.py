@@ -3,8 +3,9 @@
 import pytest
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.planner.state.format_version import FORMAT
-from gitops_rollout.planner.strategies import live_ordinals
+from gitops_rollout.planner import plan
+from gitops_rollout.planner.state import migrations
+from gitops_rollout.planner.state.inherited import Inherited
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import KthenaPlayers
@@ -131,7 +132,9 @@ def test_step_counts_restarts_from_the_live_ordinals(groups, closed, monkeypatch
         scale(groups, 3, 4)
         scale(groups, 4, 3)
     else:  # as if an earlier release had offered the revision
-        monkeypatch.setattr(live_ordinals, "_HELD_FORMAT", FORMAT + 1)
+        inherited = Inherited(ignores_ordinal_gaps=True)
+        monkeypatch.setattr(migrations, "_list_inherited_rules", lambda _: inherited)
+        monkeypatch.setattr(plan, "NOTHING_INHERITED", inherited)
     before = {group.uid for group in controller.groups.values()}
     groups.change(OLD, NEW)
 

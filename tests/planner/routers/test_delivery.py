@@ -22,7 +22,7 @@ from gitops_rollout.planner.routers.delivery import (
 )
 from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.model import Fence, RolloutFile, State
-from gitops_rollout.planner.state.rollout_file import NAME, render_fenced_folder
+from gitops_rollout.planner.state.rollout_file import NAME, render_fenced_folder, serialize_rollout_file
 from gitops_rollout.planner.state.router_bindings import (
     ROUTER_POLICY_PATH,
     Binding,
@@ -44,7 +44,7 @@ def initial_state() -> State:
 
 def files_of(state: State) -> dict[str, bytes]:
     file = RolloutFile(KEY, Fence(state.seq, ""), None, state, "")
-    return render_fenced_folder(file, render_router_policy(state))
+    return render_fenced_folder(serialize_rollout_file(file), state.seq, render_router_policy(state))
 
 
 def with_binding(state: State, image: str, reported_: int = 0) -> State:

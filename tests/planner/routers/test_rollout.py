@@ -84,7 +84,7 @@ def test_isolation_mode_publishes_no_router_policy() -> None:
     stage = isolated()
     state = parse_yaml(stage.line.files[FILE])["state"]
     assert isinstance(state, dict)
-    assert (state["routerPolicy"], "bindings" in state, POLICY_FILE in stage.line.files) == (
+    assert (state.get("routerPolicy"), "bindings" in state, POLICY_FILE in stage.line.files) == (
         None,
         False,
         False,

@@ -29,7 +29,7 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.partition_math import ReplicaBounds, Stage, lowest_partition
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies import graphs
-from gitops_rollout.planner.strategies.parallel import no_surge, sizing
+from gitops_rollout.planner.strategies.parallel import sizing
 from gitops_rollout.planner.traffic import route_gates, routing
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import History
@@ -122,7 +122,7 @@ def _has_underused_replicas(state: State, now: Allocation) -> bool:
     The next step then begins with their traffic, or its first round would be smaller than the budget. Under
     Manual proof that would cost a merge.
     """
-    if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.format < no_surge.FULL_ROUNDS_FORMAT:
+    if state.accepted.parsed_policy.proof is not Proof.CLUSTER or state.inherited.has_smaller_rounds:
         return False
     # The successor of a lost stable takes one round in any case.
     return not state.lostStable and now.route.weight < limits.candidate_share(now, now.candidate.published)

@@ -10,9 +10,6 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.strategies.own_sizes import Sizes
 from gitops_rollout.workloads.protocol import Kind
 
-FULL_ROUNDS_FORMAT = 7
-"""Earlier formats could size a round differently, and the gate that such a release has opened must stay."""
-
 
 def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
     """Return the budget of each component that is replaced without surge."""
@@ -32,7 +29,7 @@ def find_budgets(kind: Kind, state: State) -> dict[str, Round]:
         if state.stops_stable_first or frees_lost:
             budgets[name] = Round(count, unavailable=count, smallest=0)
         elif found := plan_round(sizes, unavailable, minimums.get(name, 1), state.hungStable.get(name, 0)):
-            budgets[name] = found if state.format >= FULL_ROUNDS_FORMAT else replace(found, most_stopped=None)
+            budgets[name] = replace(found, most_stopped=None) if state.inherited.has_smaller_rounds else found
     return budgets
 
 

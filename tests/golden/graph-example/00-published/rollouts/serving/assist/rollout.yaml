@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-b172ca8b05
+fence: 1-7cb60130e4
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 1
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 831c3d0f02f5f380c7461d0b037bedf6541dd5ac
     controls:
@@ -76,50 +75,27 @@ state:
       strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
-  candidate: null
-  offered: null
-  attempt: 0
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: assist
-    retiring: []
     stage: alone
-    terms: null
   graphs:
   - name: assist
-    replicas: null
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - DynamoGraphDeployment/assist
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: 1ae6f6b8c207430636a05bd5a55873f0e423313e8fe07b19c8e109630e5cd493
+seal: a4d33baae52281ea7980c4bc7394a37b1f6d538a8add22b3d5e267e674fde645

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-9c107aaaf8
+fence: 4-6c676946e9
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 4
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -76,38 +75,24 @@ state:
       strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
-  candidate: null
   offered: rcd8d612a14
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -120,7 +105,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -144,23 +128,13 @@ state:
       targetPort: 8000
   graphs:
   - name: assist
-    replicas: null
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
-    replicas: null
-    restart: null
     revision: rcd8d612a14
     stage: named
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -170,4 +144,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: ac7e6f4abbbbf84ba9da2252c7d327c7147fb9698b743cc13e7557c8981da4d7
+seal: bb7b7e31becaa47eb1d0402c6441711bf7440ea4328d73be263af28e07201987

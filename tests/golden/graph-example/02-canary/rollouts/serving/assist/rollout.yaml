@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-70cf261a67
+fence: 6-d6ba16758b
 approved:
   attempt: 1
-  base: 4-9c107aaaf8
+  base: 4-6c676946e9
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary
@@ -14,11 +14,10 @@ approved:
     replicas: 1
   effect: e5e21aa5e96348b2c92e6cb4c2622fca
 state:
-  format: 7
+  format: 8
   seq: 6
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -88,7 +87,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 3
       Frontend: 1
@@ -97,17 +95,11 @@ state:
       Decode: 3
       Frontend: 1
       Prefill: 1
-    split: null
     step: canary
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -115,21 +107,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -142,7 +130,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -170,7 +157,6 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -178,17 +164,11 @@ state:
       Decode: 1
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -200,4 +180,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: e86a62caabbc9e30c6ede231768051469de4b82f22d617693687a2aa5dcc470f
+seal: cc208ed8bd241aa60688f7881d74bbf161e232027b17d450ba8cc1a22a49197e

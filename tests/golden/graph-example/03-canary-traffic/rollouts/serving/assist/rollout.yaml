@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-8408cc6c8e
+fence: 8-417260c553
 approved:
   attempt: 1
-  base: 6-70cf261a67
+  base: 6-d6ba16758b
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic
@@ -15,11 +15,10 @@ approved:
     weight: 0
   effect: 15b26197da83481ea78738d9976a7d8e
 state:
-  format: 7
+  format: 8
   seq: 8
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -98,17 +97,11 @@ state:
       Decode: 3
       Frontend: 1
       Prefill: 1
-    split: null
     step: canary
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -116,21 +109,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -143,7 +132,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -171,7 +159,6 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -179,17 +166,11 @@ state:
       Decode: 1
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -201,4 +182,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: b1440818498a3425b427d8d66bbbe21179257aca973227d3db4f0b1b69622976
+seal: b99c68d102e8db3d54808fa5f87f6cc78ad8f8a5a7c7b04dc7b9c383b3aa4c46

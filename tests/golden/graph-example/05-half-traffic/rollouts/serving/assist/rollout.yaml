@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-9f6315f457
+fence: 12-b0055f4bcb
 approved:
   attempt: 1
-  base: 10-7ebc0e48af
+  base: 10-8e90376065
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic
@@ -14,11 +14,10 @@ approved:
     weight: 50
   effect: 073646475301a1e87ec05e1a18572269
 state:
-  format: 7
+  format: 8
   seq: 12
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -88,7 +87,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 2
       Frontend: 1
@@ -97,17 +95,12 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    split: null
     step: half
     weight: 50
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -115,21 +108,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -142,7 +131,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -170,7 +158,6 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -178,17 +165,11 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -200,4 +181,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 2922bc8cd11688a9e7ba0d9f775379ba95723bba433f7f34df09301da797fb0f
+seal: a71fc9a74fcd738146b5be667b57260545f119f6b3114e5ca9e960832b7af18b

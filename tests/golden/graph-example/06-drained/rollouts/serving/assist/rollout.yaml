@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-938552d54e
+fence: 14-325f898ceb
 approved:
   attempt: 1
-  base: 12-9f6315f457
+  base: 12-b0055f4bcb
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,11 +18,10 @@ approved:
     step: half
   effect: f7ff82487198522cf3a4fabe4a0122d0
 state:
-  format: 7
+  format: 8
   seq: 14
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -92,7 +91,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 2
       Frontend: 1
@@ -101,17 +99,12 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    split: null
     step: half
     weight: 50
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -119,21 +112,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -146,7 +135,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -174,7 +162,6 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -182,17 +169,11 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -204,4 +185,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 4850577366f7f71f036b5a0212ec430ae86abfd5271eba316e82a5b4bfec8760
+seal: 88252f491b13014e788a972a6036d0c628dc83e6533cafbf407cc6947aabb0d5

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-09801f00ec
+fence: 16-3d68146f22
 approved:
   attempt: 1
-  base: 14-938552d54e
+  base: 14-325f898ceb
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all
@@ -14,11 +14,10 @@ approved:
     replicas: 100%
   effect: f19522e2be56eb9a134ecd8195e62cb0
 state:
-  format: 7
+  format: 8
   seq: 16
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -88,7 +87,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 0
       Frontend: 0
@@ -97,17 +95,12 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    split: null
     step: all
     weight: 50
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -115,21 +108,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -142,7 +131,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -170,7 +158,6 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -178,17 +165,11 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -200,4 +181,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: a062e7afd4ea27857b72adfa7024a9a7aa27ed78f21e1076958e9e6df077e829
+seal: 243c2c98e9c50d1bf8aab269e3747f11f8a31624995f4bed8473ec8b92c0cef9

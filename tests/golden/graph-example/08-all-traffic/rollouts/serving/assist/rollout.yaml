@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-8a9d3dd684
+fence: 18-76a794a289
 approved:
   attempt: 1
-  base: 16-09801f00ec
+  base: 16-3d68146f22
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic
@@ -14,11 +14,10 @@ approved:
     weight: 100
   effect: 839fb59e72b92acdf2f8756a2363e42e
 state:
-  format: 7
+  format: 8
   seq: 18
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -88,7 +87,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 0
       Frontend: 0
@@ -97,17 +95,12 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    split: null
     step: all
     weight: 100
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -115,21 +108,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -142,7 +131,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -170,7 +158,6 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -178,17 +165,11 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -200,4 +181,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 3a4ac4b5df0ad11e58a8f05b3bd4f251f6552ea0be147757050dbfd0add21d5a
+seal: fcbc55f775ddbb744c0c1850961c9570af39ccf94ee822242b5252214c8b57b9

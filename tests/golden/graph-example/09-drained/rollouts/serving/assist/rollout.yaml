@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-063fcb4860
+fence: 20-4ff469d889
 approved:
   attempt: 1
-  base: 18-8a9d3dd684
+  base: 18-76a794a289
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -18,11 +18,10 @@ approved:
     step: all
   effect: cf931395427d7ba3e74f798a400f3ec3
 state:
-  format: 7
+  format: 8
   seq: 20
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -92,7 +91,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 0
       Frontend: 0
@@ -101,17 +99,12 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    split: null
     step: all
     weight: 100
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -119,21 +112,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -146,7 +135,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -174,7 +162,6 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 1
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -182,17 +169,12 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
     drain: "2026-05-01T12:02:00Z"
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -204,4 +186,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: bee706a3846add3a8d30d8fa649a5b514384b722f7bf2bcbe5c21cf5cfa0e473
+seal: e1c83cdbba84b03a66daf49d24584de14e756822b56ab6da62d7bd1d64a2db41

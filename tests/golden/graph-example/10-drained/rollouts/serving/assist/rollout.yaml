@@ -3,21 +3,20 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-6c750e0c24
+fence: 22-eae9ff0a59
 approved:
   attempt: 1
-  base: 20-063fcb4860
+  base: 20-4ff469d889
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 7
+  format: 8
   seq: 22
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -87,7 +86,6 @@ state:
   offered: rcd8d612a14
   attempt: 1
   published:
-    header: null
     lowest:
       Decode: 0
       Frontend: 0
@@ -96,17 +94,12 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    split: null
     step: all
     weight: 100
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -114,21 +107,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -141,7 +130,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -169,7 +157,6 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    restart: null
     revision: rc0ba7a97c6
     stage: leaving
   - name: r3f3b3ddc3e-assist
@@ -177,17 +164,11 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -199,4 +180,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 0f24cbf8ff7e4874fe1ac95db781cd60907c3d6c017a4138f398258fe37e5630
+seal: 70cb89255ea90d8ab6a1d3f668dc6c541c31d29377a9543e3a1702c9fa418837

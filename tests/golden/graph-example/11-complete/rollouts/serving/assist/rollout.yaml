@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-e61e4b8a05
+fence: 24-ea3b84b4da
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 24
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -76,24 +75,12 @@ state:
       strategy: Parallel
       suspend: false
   stable: rcd8d612a14
-  candidate: null
-  offered: null
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
@@ -102,19 +89,14 @@ state:
     retiring:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: assist
     services:
-    - both: {}
-      component: Frontend
-      guarded: false
+    - component: Frontend
       name: assist-frontend
-      owned: false
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -124,7 +106,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -148,17 +129,10 @@ state:
       targetPort: 8000
   graphs:
   - name: r3f3b3ddc3e-assist
-    replicas: null
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
   stables:
   - rc0ba7a97c6
   inventory:
@@ -171,4 +145,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 52ee70419761e4ce6be64264f0a8de063be253c1baa87133083ff202b687af1d
+seal: 593c57b0151cb0a930a4005d3320bb3d44735f9fa344bb7e8d0ff25a1c2a3941

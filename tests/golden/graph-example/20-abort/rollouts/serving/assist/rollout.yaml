@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-a97a30401b
+fence: 15-2875042cbe
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 15
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -77,10 +76,8 @@ state:
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest:
       Decode: 2
       Frontend: 1
@@ -89,7 +86,6 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    split: null
     step: (restored)
     weight: 50
   rejected:
@@ -98,13 +94,10 @@ state:
     revision: rcd8d612a14
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -112,21 +105,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -139,7 +128,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -167,7 +155,6 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -175,17 +162,12 @@ state:
       Decode: 2
       Frontend: 1
       Prefill: 1
-    restart: null
     revision: rcd8d612a14
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
     drain: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -199,11 +181,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
-    completed: false
-    reason: ""
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -233,4 +212,4 @@ state:
       - spec
       - containers
       - image
-seal: ddad96989d10372609c7af5476672e6e7b87e5360d420e7a1991c694bfbccbaa
+seal: 41859752eec97595795f6184747e3eb8cc6f9f37965a5d8d3f7dc534677970f2

@@ -3,21 +3,20 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-bf17b365a2
+fence: 21-f4ce3033f1
 approved:
   attempt: 2
-  base: 19-6425a547e7
+  base: 19-093007305f
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 7
+  format: 8
   seq: 21
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -84,10 +83,8 @@ state:
       suspend: false
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest:
       Decode: 2
       Frontend: 1
@@ -96,22 +93,17 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    split: null
     step: (restored)
-    weight: null
   rejected:
     attempt: 1
     digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
     revision: rcd8d612a14
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -119,21 +111,17 @@ state:
         nvidia.com/dynamo-graph-deployment-name: assist
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    retiring: []
     services:
     - both:
         nvidia.com/dynamo-component: Frontend
       component: Frontend
-      guarded: false
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -146,7 +134,6 @@ state:
         rcd8d612a14:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -174,7 +161,6 @@ state:
       Decode: 4
       Frontend: 2
       Prefill: 2
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
   - name: r3f3b3ddc3e-assist
@@ -182,17 +168,11 @@ state:
       Decode: 0
       Frontend: 0
       Prefill: 0
-    restart: null
     revision: rcd8d612a14
     stage: leaving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -206,11 +186,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
-    completed: false
-    reason: ""
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -240,4 +217,4 @@ state:
       - spec
       - containers
       - image
-seal: 5ba1a7d87f5038bb32e89bd180789cbe75f36bd5e59518d4966ec10d2a6d8f81
+seal: 12cfa9c262f5fc23b4990ca48e34b49e4c34ae097a9afda0fc12f4fbefb4202d

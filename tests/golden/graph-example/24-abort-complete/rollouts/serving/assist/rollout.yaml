@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-d8d1e6c8e1
+fence: 23-5b1acdbfb6
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 23
   workload:
     kind: DynamoGraphDeployment
-    uid: null
   accepted:
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
     controls:
@@ -76,29 +75,18 @@ state:
       strategy: Parallel
       suspend: false
   stable: rc0ba7a97c6
-  candidate: null
-  offered: null
   attempt: 2
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
+  published: {}
   rejected:
     attempt: 1
     digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
     revision: rcd8d612a14
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: Service
       name: assist-rc0ba7a97c6
-      picker: null
       port: 8000
       revision: rc0ba7a97c6
       selector:
@@ -107,19 +95,15 @@ state:
     retiring:
     - backend: Service
       name: assist-rcd8d612a14
-      picker: null
       port: 8000
       revision: rcd8d612a14
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
     services:
-    - both: {}
-      component: Frontend
-      guarded: false
+    - component: Frontend
       name: assist-frontend
       owned: true
-      owner: null
       ports:
       - name: http
         port: 8000
@@ -129,7 +113,6 @@ state:
         rc0ba7a97c6:
           nvidia.com/dynamo-component: Frontend
           nvidia.com/dynamo-graph-deployment-name: assist
-      written: {}
     stage: alone
     terms:
       backend: Service
@@ -153,18 +136,10 @@ state:
       targetPort: 8000
   graphs:
   - name: assist
-    replicas: null
-    restart: null
     revision: rc0ba7a97c6
     stage: serving
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/assist-rc0ba7a97c6
   - ControllerRevision/assist-rcd8d612a14
@@ -177,11 +152,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: 53acab7350c6090b9c162b0e31ae78f45f4d351f
-    completed: false
-    reason: ""
     revision: rcd8d612a14
     values:
     - digest: f671554837b152b6
@@ -211,4 +183,4 @@ state:
       - spec
       - containers
       - image
-seal: 93834505597ff52a31c32b974feb4abc179d41ccb07d5e5d97c086fcfcc4ac72
+seal: 6cc4319b55e5b0bb1c76a8e0df70e280cf64c7d7c174cde4b15e00a9ebce9094

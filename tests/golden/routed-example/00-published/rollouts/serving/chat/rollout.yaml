@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 1-a5f2dbb9eb
+fence: 1-c572940b9b
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 1
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 0e96f7bf9ebcec34ed3877366211e3f6311379f7
     controls:
@@ -99,19 +98,7 @@ state:
           weight: 100
       suspend: false
   stable: rf7502c6207
-  candidate: null
-  offered: null
-  attempt: 0
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: InferencePool
@@ -126,21 +113,13 @@ state:
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/revision: 6d8f9b7c5
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
-    terms: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/chat-rf7502c6207
   - InferencePool/chat-rf7502c6207
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 81b361285e83d7110328d3762979d6079a62be8fd352271e76227c721bd3cb7a
+seal: 96511f186bcb2c5298fb1414de873748132c4c7dcf12f8197ccf77913c624dd7

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-195478826c
+fence: 3-00e2851449
 approved:
   attempt: 0
-  base: 1-a5f2dbb9eb
+  base: 1-c572940b9b
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach
@@ -14,11 +14,10 @@ approved:
     route: chat-rollout
   effect: 16c0e3f134407de8f48c06a27da0df78
 state:
-  format: 7
+  format: 8
   seq: 3
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 0e96f7bf9ebcec34ed3877366211e3f6311379f7
     controls:
@@ -107,19 +106,7 @@ state:
           weight: 100
       suspend: false
   stable: rf7502c6207
-  candidate: null
-  offered: null
-  attempt: 0
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: InferencePool
@@ -134,7 +121,6 @@ state:
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/revision: 6d8f9b7c5
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: beside
     terms:
       adopt:
@@ -183,14 +169,8 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/chat-rf7502c6207
   - HTTPRoute/chat-rollout
@@ -199,4 +179,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 225acc9c802a4b38bc86c147bdcbf5e9c667d0875dd3b2517d7a9eae892c6b10
+seal: 7a0546c3ee60d2f0d5f7e165e9f0eb2b2ec5755e235ad63ec8b70e37484e6cc1

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-0dd3612f53
+fence: 5-5bd6426e9b
 approved:
   attempt: 0
-  base: 3-195478826c
+  base: 3-00e2851449
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic
@@ -14,11 +14,10 @@ approved:
     route: chat-rollout
   effect: 49c6c49fa82562fe87124e8095708b64
 state:
-  format: 7
+  format: 8
   seq: 5
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 0e96f7bf9ebcec34ed3877366211e3f6311379f7
     controls:
@@ -107,19 +106,7 @@ state:
           weight: 100
       suspend: false
   stable: rf7502c6207
-  candidate: null
-  offered: null
-  attempt: 0
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: InferencePool
@@ -134,7 +121,6 @@ state:
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/revision: 6d8f9b7c5
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -183,14 +169,8 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/chat-rf7502c6207
   - HTTPRoute/chat-rollout
@@ -199,4 +179,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 4b82a872b0af18787b134a1627d33bd2967d285590f33a91a48d1e394ec7547c
+seal: ae4170bd0bdec11f80d23d80391dedb3df21d40f29e7fe206e93e47335e4c5aa

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-ca19657e51
+fence: 6-41590b2966
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 6
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -99,19 +98,9 @@ state:
           weight: 100
       suspend: false
   stable: rf7502c6207
-  candidate: null
   offered: r964c4a20c3
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: InferencePool
@@ -126,7 +115,6 @@ state:
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/revision: 6d8f9b7c5
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -175,14 +163,8 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -193,4 +175,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 24c3a074c898892af7222093236927a72c622c76e818258a78f208b241f1b72b
+seal: 177953f7a0cae008aee67d34c4b33eb0c469d7d5875df066e51d32441ddad51b

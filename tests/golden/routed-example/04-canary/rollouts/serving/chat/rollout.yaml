@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-5af5cbf823
+fence: 8-3d35b51bcf
 approved:
   attempt: 1
-  base: 6-ca19657e51
+  base: 6-41590b2966
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -14,11 +14,10 @@ approved:
     replicas: 1
   effect: ed95000637aa320963d07dbc213ba774
 state:
-  format: 7
+  format: 8
   seq: 8
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -111,15 +110,9 @@ state:
   offered: r964c4a20c3
   attempt: 1
   published:
-    header: null
     lowest: 3
     partition: 3
-    split: null
     step: canary
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +139,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +187,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +201,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 0a8dd8816f6ab81ee2ea532a6978fe53085c7a06e4286c6ea66a775234553b15
+seal: 811c46987e035b53b2e93b700d2fc43eb299ca7256d18e7e6aa614d4bb630c11

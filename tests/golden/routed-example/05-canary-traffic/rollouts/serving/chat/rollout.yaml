@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-248a8e7b3e
+fence: 10-f4793a0296
 approved:
   attempt: 1
-  base: 8-5af5cbf823
+  base: 8-3d35b51bcf
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -15,11 +15,10 @@ approved:
     weight: 0
   effect: 53fc50e0fabb79abbb9bbb15888cfd8d
 state:
-  format: 7
+  format: 8
   seq: 10
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -115,12 +114,7 @@ state:
     header: true
     lowest: 3
     partition: 3
-    split: null
     step: canary
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -147,7 +141,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -196,14 +189,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -215,4 +203,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: adf3aec7e8322be728dc6b576926bf3d1d120eef69c631745336f9db98c1f5fe
+seal: 8efcfc3a1e230f75fb69acfd8c3df300d119884a0889bec0be90823c76db18a9

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-baf4a303f5
+fence: 12-43c7eee9c7
 approved:
   attempt: 1
-  base: 10-248a8e7b3e
+  base: 10-f4793a0296
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -15,11 +15,10 @@ approved:
     weight: 10
   effect: 977e83256788fb2b3e8ec248e17181bf
 state:
-  format: 7
+  format: 8
   seq: 12
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -115,12 +114,8 @@ state:
     header: true
     lowest: 3
     partition: 3
-    split: null
     step: tenth
     weight: 10
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -147,7 +142,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -196,14 +190,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -215,4 +204,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: d3b684b10f0d2ee53ac8a8b3f2dfc6567be3b69eb30a38cfbad6ef19a11fd817
+seal: 2f00ef251773ca0971a77d5335e2fa1d4c49e381a0469c13868e81cd93baf80f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-0571fe2485
+fence: 14-1516e13d6b
 approved:
   attempt: 1
-  base: 12-baf4a303f5
+  base: 12-43c7eee9c7
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: c118419d2515bb579fe2a040a93da8dc
 state:
-  format: 7
+  format: 8
   seq: 14
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -114,12 +113,8 @@ state:
     header: true
     lowest: 2
     partition: 2
-    split: null
     step: half
     weight: 10
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +141,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +189,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +203,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 8dc06ef1c4eb6c2d43f0b744ad3f947e370df7c40f6d910e955aa324808bb999
+seal: 103c21d6b321b3709dec54aa8d58813a361a8b54f54cce80e7957d2ba1075fc8

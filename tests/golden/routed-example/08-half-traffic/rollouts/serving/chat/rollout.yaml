@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-340fc97fd4
+fence: 16-6b55303997
 approved:
   attempt: 1
-  base: 14-0571fe2485
+  base: 14-1516e13d6b
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -14,11 +14,10 @@ approved:
     weight: 50
   effect: 2be58958b12369efee3f75b6c061e4e0
 state:
-  format: 7
+  format: 8
   seq: 16
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -111,15 +110,10 @@ state:
   offered: r964c4a20c3
   attempt: 1
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
     step: half
     weight: 50
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +140,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +188,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +202,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 45b43c9576265bae82bf1b73375d20c7475e44fa27d1564abe23c4a880ffe27a
+seal: c14806a621a7215bb79a03e1082ec6e4cfa9f581206585f898790b68d42dda2a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-b134f7baaf
+fence: 18-61540b6cab
 approved:
   attempt: 1
-  base: 16-340fc97fd4
+  base: 16-6b55303997
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -14,11 +14,10 @@ approved:
     replicas: 100%
   effect: d7054d4b5c29115f7d4d6c67d66fcf19
 state:
-  format: 7
+  format: 8
   seq: 18
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -111,15 +110,10 @@ state:
   offered: r964c4a20c3
   attempt: 1
   published:
-    header: null
     lowest: 1
     partition: 1
-    split: null
     step: all
     weight: 50
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +140,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +188,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +202,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: bd8f2bede9efab3ed01e3cbcffa328fe94a252622139cee229b5114ae7800c2d
+seal: 257eee3904e4c0e4f620fb80a6a89f262d90f9c13243ee1cd64ef219774649fb

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-544354106c
+fence: 20-79e188d0f1
 approved:
   attempt: 1
-  base: 18-b134f7baaf
+  base: 18-61540b6cab
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -14,11 +14,10 @@ approved:
     weight: 100
   effect: b74409e2f270c3519c857a109c11d3c1
 state:
-  format: 7
+  format: 8
   seq: 20
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -111,15 +110,10 @@ state:
   offered: r964c4a20c3
   attempt: 1
   published:
-    header: null
     lowest: 1
     partition: 1
-    split: null
     step: all
     weight: 100
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +140,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +188,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +202,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 8a3db6af52bac61051318c50c6bd239bc81d0133851809bd8c3e075dbc52f7e1
+seal: 6357bcfee7de4e1d5c70b0b6fddc4cab220a9965242d4040b704f76e1ea9f931

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-40c757be30
+fence: 22-e37d1d8060
 approved:
   attempt: 1
-  base: 20-544354106c
+  base: 20-79e188d0f1
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -14,11 +14,10 @@ approved:
     replicas: 100%
   effect: a304125fa722eb04286263ed6327be6f
 state:
-  format: 7
+  format: 8
   seq: 22
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -111,15 +110,10 @@ state:
   offered: r964c4a20c3
   attempt: 1
   published:
-    header: null
     lowest: 0
     partition: 0
-    split: null
     step: all
     weight: 100
-  rejected: null
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -146,7 +140,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -195,14 +188,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -214,4 +202,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 190b02727bdf0968fa483dfe10fe8da0bfa58638dd9642bbdf08f18f70f7e4df
+seal: 6362506406a39728e49701d2236c935831e4ca226408449a64a0918dc665462f

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 24-945bf07137
+fence: 24-c3940666a5
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 24
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -99,19 +98,8 @@ state:
           weight: 100
       suspend: false
   stable: r964c4a20c3
-  candidate: null
-  offered: null
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
+  published: {}
   routed:
     pools:
     - backend: InferencePool
@@ -187,13 +175,8 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
   stables:
   - rf7502c6207
   inventory:
@@ -206,4 +189,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 05de4af1b1ea4c6beda6f50ccfcc74c134c3ab69e57deeb910d43e85b771d76c
+seal: aab656b80404140a2ed0166f918a9b7f3d38c4fac7457542105909e6d71e28c3

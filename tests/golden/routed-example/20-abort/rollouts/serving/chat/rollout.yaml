@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-0aefc7455a
+fence: 17-d00831ff94
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 17
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -100,23 +99,16 @@ state:
       suspend: false
   stable: rf7502c6207
   candidate: r964c4a20c3
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
-    step: null
-    weight: null
   rejected:
     attempt: 1
     digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
     revision: r964c4a20c3
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -143,7 +135,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -192,14 +183,10 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
     drain: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -213,11 +200,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
-    completed: false
-    reason: ""
     revision: r964c4a20c3
     values:
     - digest: c949296b4e519717
@@ -229,4 +213,4 @@ state:
       - spec
       - containers
       - image
-seal: 22a0ad65d1e2dc1155ee535315bb5c8f5b5fd3cc81424d0d524d6a75270005d5
+seal: e9aae20e363b35a659a2efe7a4701b6f5f27a0b98fb199a06405dd18c913c190

@@ -3,21 +3,20 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-6e13fb1e99
+fence: 19-368de908cf
 approved:
   attempt: 2
-  base: 17-0aefc7455a
+  base: 17-d00831ff94
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
   allows: {}
   effect: dc9b263d047dbe9c8698fb1fa6a10926
 state:
-  format: 7
+  format: 8
   seq: 19
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -107,23 +106,16 @@ state:
       suspend: false
   stable: rf7502c6207
   candidate: r964c4a20c3
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: {}
-    split: null
-    step: null
-    weight: null
   rejected:
     attempt: 1
     digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
     revision: r964c4a20c3
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -150,7 +142,6 @@ state:
         modelserving.volcano.sh/entry: "true"
         modelserving.volcano.sh/name: chat
         modelserving.volcano.sh/role: server
-    retiring: []
     stage: alone
     terms:
       adopt:
@@ -199,14 +190,9 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r964c4a20c3
@@ -220,11 +206,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
-    completed: false
-    reason: ""
     revision: r964c4a20c3
     values:
     - digest: c949296b4e519717
@@ -236,4 +219,4 @@ state:
       - spec
       - containers
       - image
-seal: a1e76bfbde4baeac962768e244fefc06330785fd1447a32832e3193f39e14076
+seal: 9f77373a82d448f413cd2f43cd5013ddc6efb829ab5d451dbf02eafd8a599434

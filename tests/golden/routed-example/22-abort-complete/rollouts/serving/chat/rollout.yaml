@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 21-c9b031b1dc
+fence: 21-c7860b40b2
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 21
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
     controls:
@@ -99,24 +98,14 @@ state:
           weight: 100
       suspend: false
   stable: rf7502c6207
-  candidate: null
-  offered: null
   attempt: 2
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
+  published: {}
   rejected:
     attempt: 1
     digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
     revision: r964c4a20c3
     step: all
     why: aborted
-  held: null
-  withdraw: null
   routed:
     pools:
     - backend: InferencePool
@@ -192,14 +181,8 @@ state:
             value: /v2
         timeouts:
           request: 300s
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:02:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -212,11 +195,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: c51e2bed6a2f2c3963f04a186f52aebc0ec84a8e
-    completed: false
-    reason: ""
     revision: r964c4a20c3
     values:
     - digest: c949296b4e519717
@@ -228,4 +208,4 @@ state:
       - spec
       - containers
       - image
-seal: eaf7544b2e72f4fb2d8a9c2dcc694d5a2b55c4bd0be4b6051dc0bdff10f40c4a
+seal: 004d78eb71623a6e77c3ea5a38e6a4258a4806fc36ca76e9018f8c8a163f12a3

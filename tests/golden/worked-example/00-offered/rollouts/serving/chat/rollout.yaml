@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-81f21b5e90
+fence: 2-b79e697a65
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 2
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -38,27 +37,11 @@ state:
         soak: 0s
       suspend: false
   stable: rb35e033c1a
-  candidate: null
   offered: r7ed98bca66
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
+  published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -66,4 +49,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 372da4e3ea5ad05c1e0c72038ab63ca02d2fd30dc4a44d2259ae533634dac060
+seal: de3cdc8dadc071b4117347a54167c9254531072e1d7aee2a7d95369309a593c8

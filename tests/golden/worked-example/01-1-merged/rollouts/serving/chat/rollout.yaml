@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-3344c63403
+fence: 3-43aa0da7e1
 approved:
   attempt: 1
-  base: 2-81f21b5e90
+  base: 2-b79e697a65
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,11 +14,10 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 7
+  format: 8
   seq: 2
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -46,27 +45,11 @@ state:
         soak: 0s
       suspend: false
   stable: rb35e033c1a
-  candidate: null
   offered: r7ed98bca66
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
+  published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +57,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 372da4e3ea5ad05c1e0c72038ab63ca02d2fd30dc4a44d2259ae533634dac060
+seal: de3cdc8dadc071b4117347a54167c9254531072e1d7aee2a7d95369309a593c8

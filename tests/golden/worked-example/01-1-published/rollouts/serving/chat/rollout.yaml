@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 4-aa780b6455
+fence: 4-49d1bb5f94
 approved:
   attempt: 1
-  base: 2-81f21b5e90
+  base: 2-b79e697a65
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -14,11 +14,10 @@ approved:
     replicas: 1
   effect: b1298ac86ec51841661ab1f3a79b2f20
 state:
-  format: 7
+  format: 8
   seq: 4
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 3
     partition: 3
-    split: null
     step: "1"
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +62,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 6a6db625c82fbb977f2db98fbbc26daa3281e568db073e547b040dae226d090c
+seal: 56e9d185f7bfdb0abbff5c555baf248d310b8fd35c81380a679f2ee73acb48b0

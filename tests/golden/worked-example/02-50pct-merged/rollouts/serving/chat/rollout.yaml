@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-c9bda1ab42
+fence: 5-4b438a8fa5
 approved:
   attempt: 1
-  base: 4-aa780b6455
+  base: 4-49d1bb5f94
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 7
+  format: 8
   seq: 4
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 3
     partition: 3
-    split: null
     step: "1"
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +62,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 6a6db625c82fbb977f2db98fbbc26daa3281e568db073e547b040dae226d090c
+seal: 56e9d185f7bfdb0abbff5c555baf248d310b8fd35c81380a679f2ee73acb48b0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-e4c28f3fc0
+fence: 6-52fcdb2e37
 approved:
   attempt: 1
-  base: 4-aa780b6455
+  base: 4-49d1bb5f94
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 7
+  format: 8
   seq: 6
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
     step: 50pct
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +62,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a063fd8fde7bc526cbb58098f426ca0744bf9a8823dcd9630f58f0032b2e9aa9
+seal: c4340d64c1fbefe65c8ca6b8c96b481e298795c207b2d955ce797800ff236d9a

@@ -3,21 +3,20 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-766f06a89c
+fence: 9-5f9d2b4074
 approved:
   attempt: 1
-  base: 8-db97e3c323
+  base: 8-292636bc57
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: complete
   allows: {}
   effect: ab899f698ec6e7c463310e428b412864
 state:
-  format: 7
+  format: 8
   seq: 8
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -49,23 +48,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 0
     partition: 0
-    split: null
     step: 100pct
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -73,4 +61,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 6b8c2ff6b36d3299600b224754a933704eb9c5bcb572b3e1fdba65667cec2e1f
+seal: 875bb9ec13e81f86a6056821bb2bb7886d47e1cd19e9a94d76c3fb2977b63836

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-5e81048b86
+fence: 10-6f6fc391e3
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 10
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -38,26 +37,10 @@ state:
         soak: 0s
       suspend: false
   stable: r7ed98bca66
-  candidate: null
-  offered: null
   attempt: 1
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
+  published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
   stables:
   - rb35e033c1a
   inventory:
@@ -66,4 +49,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f56114d0bdfa673e2e7111ee3856d96fe2a8675d7e04b21b564877ddf1ae0d6d
+seal: 88f3e51553f05d345ff36810224c3a95c388400be1aa4a90ccda34ff05c70e6f

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-ab7caf1c71
+fence: 7-5770f57ef7
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -39,31 +38,19 @@ state:
       suspend: false
   stable: rb35e033c1a
   candidate: r7ed98bca66
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: {}
-    split: null
-    step: null
-    weight: null
   rejected:
     attempt: 1
     digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
     revision: r7ed98bca66
     step: 100pct
     why: aborted
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -73,11 +60,8 @@ state:
   installation: test
   vetoes:
   - attempt: 1
-    by: ""
     command: abort
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
-    completed: false
-    reason: ""
     revision: r7ed98bca66
     values:
     - digest: c949296b4e519717
@@ -89,4 +73,4 @@ state:
       - spec
       - containers
       - image
-seal: 29e51cae3d1dfd56a35e669ae84a16f280c8787c7937f66907bf237fd13c0109
+seal: 8bcac3d1b5e26ce568ede67a2bfbb719704d9729803773b32cdf1c2dae506cb5

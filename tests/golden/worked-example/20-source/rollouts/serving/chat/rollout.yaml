@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-251ffbefb6
+fence: 7-287c8472b6
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 80e728911df11b65cb8b8e4781f3203518690d73
     controls:
@@ -39,26 +38,13 @@ state:
       suspend: false
   stable: rb35e033c1a
   candidate: r7ed98bca66
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: {}
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -66,4 +52,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a758f3e4493bf7f553e3434441abe43c7b89a059d96b74b155b99d49933e21ad
+seal: a8353f4773b6e589a7fc41f5ee5a5c310f93c03fbaf90622ca84f4d22f4c45cd

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-aa7d8ee736
+fence: 9-6a62fe9652
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 9
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 80e728911df11b65cb8b8e4781f3203518690d73
     controls:
@@ -38,31 +37,14 @@ state:
         soak: 0s
       suspend: false
   stable: rb35e033c1a
-  candidate: null
-  offered: null
   attempt: 2
-  published:
-    header: null
-    lowest: null
-    partition: null
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
+  published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
-    proven: null
-  adopted: null
-  baselines: []
-  stables: []
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: e1e9759b44cbf2b3bba5b07f1f86934808f8fd7b34dc7104859d024b5edbcb8a
+seal: 6d52a335d8aed2c07da72fba971cdd98b18dd66af97b9e485c2c82ceb14d7de4

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-07dd8e9d3b
+fence: 8-6675610ac3
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 8
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: 80e728911df11b65cb8b8e4781f3203518690d73
     controls:
@@ -39,26 +38,13 @@ state:
       suspend: false
   stable: rb35e033c1a
   candidate: r7ed98bca66
-  offered: null
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: {}
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -66,4 +52,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: ad8e731a815a5f8b529270df0681134d3b77e50c99413edefc0620d10694a2ba
+seal: 7f2c2e0c01f5cb26bf5cbc64e1496bb95ea730977fbfef3d12e8b6dbcc3b927a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-0a0adf38f9
+fence: 7-5f4d8e14ca
 approved:
   attempt: 1
-  base: 4-aa780b6455
+  base: 4-49d1bb5f94
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: f2d3eb920fbed5d15282eb4f96e2f954b0e77f73
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 2
     partition: 6
-    split: null
     step: 50pct
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +62,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 218cf1c07e27a35e8511e36e91afa5ed5928668ccc0dc32ce65ed4e32e62ea7b
+seal: 32655c672ea83e862eaf79e3787f98ff8b208a9eadec8672e4c2ffa7c440c233

@@ -3,14 +3,13 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-a30d87e977
+fence: 7-de82e3edea
 approved: null
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: b74e31dd06621b9e7d876095ebc0c37eb9238216
     controls:
@@ -42,23 +41,11 @@ state:
   offered: r8420dd9873
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
-    step: null
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -67,4 +54,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d2025ccc141f9fa4eee614163c0bc2fe4d99dbb4f69583687df2bbac48003087
+seal: 02f1d198146925c0788ddbb2b8f69fe63a68c253a79d8d8ec477c5acad8944ae

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-81a670de43
+fence: 9-13e2de444f
 approved:
   attempt: 2
-  base: 7-a30d87e977
+  base: 7-de82e3edea
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 7
+  format: 8
   seq: 9
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: b74e31dd06621b9e7d876095ebc0c37eb9238216
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r8420dd9873
   attempt: 2
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
     step: 50pct
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -75,4 +63,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b9d9639afa962180706e768995427ea93e00e320c27623145e4942533cac510d
+seal: 0ee87822061e14fc0ccd89c3e110269dc8880eec4f4b3f34a86d13bd73eeb70e

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-b4fbebff68
+fence: 7-7a96a45cd3
 approved:
   attempt: 1
-  base: 4-aa780b6455
+  base: 4-49d1bb5f94
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -14,11 +14,10 @@ approved:
     replicas: 50%
   effect: 82c5e860d8b0a11be1f04a5c41715e7c
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -50,28 +49,18 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 2
     partition: 2
-    split: null
     step: 50pct
-    weight: null
   rejected:
     attempt: 1
     digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
     revision: r7ed98bca66
     step: 100pct
     why: declined
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -79,4 +68,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: dcf77e5c489e548e0e07b44fe4f6338df1c9ccf34c9334f592453bd0f63eea75
+seal: a0e45a63fb17532291487b3f6ea45bd24111e578a19de68f3617d457382e22a3

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-7e6801c68e
+fence: 7-1be7b7caa9
 approved:
   attempt: 1
-  base: 4-aa780b6455
+  base: 4-49d1bb5f94
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -14,11 +14,10 @@ approved:
     replicas: 100%
   effect: a4d9c7c5cf5e17772d6af0ba7c880ae3
 state:
-  format: 7
+  format: 8
   seq: 7
   workload:
     kind: ModelServing
-    uid: null
   accepted:
     commit: edf65b82994932a302f35f7f8dcdc0d2a3c53b79
     controls:
@@ -50,23 +49,12 @@ state:
   offered: r7ed98bca66
   attempt: 1
   published:
-    header: null
     lowest: 0
     partition: 0
-    split: null
     step: 100pct
-    weight: null
-  rejected: null
-  held: null
-  withdraw: null
-  routerPolicy: null
   since:
     changed: "2026-05-01T12:00:00Z"
-    drain: null
     proven: "2026-05-01T12:00:00Z"
-  adopted: null
-  baselines: []
-  stables: []
   controller: main
   inventory:
   - ControllerRevision/chat-r7ed98bca66
@@ -74,4 +62,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7c83f335f1cd2e52fb5abf7ce529ee5f46130de58591af1cc7de81cab16904c4
+seal: 27b0ee48bdfe023e6f3c3f3f6a5ff1d1676d14d4b1f5e6c3d8852559aa6fa865

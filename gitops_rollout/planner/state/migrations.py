@@ -1,0 +1,60 @@
+"""Convert the stored state of any released format to the current one. No other module compares formats.
+
+A migration changes only the state in memory. The file keeps its format until the workload's next commit, so
+an upgrade makes no commit and rebuilds no gate.
+"""
+
+from dataclasses import asdict
+
+from gitops_rollout.api.json_values import Object
+from gitops_rollout.planner.state.format_version import FORMAT, RENDERER
+from gitops_rollout.planner.state.inherited import Inherited
+from gitops_rollout.workloads.values import without
+
+_OLDEST_FORMAT = 1
+
+
+class BadRolloutFile(Exception):
+    """The rollout file is missing, damaged, or belongs to another workload."""
+
+
+class NewerRolloutFile(BadRolloutFile):
+    """A newer release wrote the rollout file, so this release must not interpret it."""
+
+
+def read_format(stored: Object) -> int:
+    """Return the format of a stored state. Raises BadRolloutFile if this release cannot read that."""
+    for name, supported in (("format", FORMAT), ("renderer", RENDERER)):
+        number = stored.get(name)
+        if isinstance(number, int) and number > supported:
+            raise NewerRolloutFile(
+                f"its {name} is {number}, this version writes {supported}: run the newer version"
+            )
+    number = stored.get("format")
+    if not isinstance(number, int) or number < _OLDEST_FORMAT:
+        raise BadRolloutFile(f"its format is {number!r}, this version reads {_OLDEST_FORMAT} to {FORMAT}")
+    return number
+
+
+def migrate(stored: Object, number: int) -> Object:
+    """Return the fields of `State` for a state that was stored in the format `number`."""
+    state = without(stored, ("format",))
+    if number < 3:  # `maxSurge: 0` could still surge
+        state = {**state, "formerSizes": True}
+    if number < 8:  # this key was always null
+        state = without(state, ("adopted",))
+    return {**state, "inherited": asdict(_list_inherited_rules(number))}
+
+
+def _list_inherited_rules(number: int) -> Inherited:
+    return Inherited(
+        shrinks_early=number < 4,
+        lacks_planned_counts=number < 4,
+        lacks_addresses=number < 4,
+        lacks_service_precautions=number < 5,
+        lacks_deadlines=number < 5,
+        keeps_services_in_place=number < 5,
+        skips_pacing=number < 5,
+        has_smaller_rounds=number < 7,
+        ignores_ordinal_gaps=number < 7,
+    )
