@@ -139,7 +139,8 @@ def _compute_seal(stored: Object) -> str:
 def _fields_to_json(value: object) -> Object:
     """Convert a dataclass to JSON, in the order of its fields. Fields at an empty default are omitted."""
     result: Object = {}
-    for name, default in _list_defaults(type(value)):
+    cls: type = type(value)
+    for name, default in _list_defaults(cls):
         if (member := getattr(value, name)) or member != default:
             result[name] = _to_json(member)
     return result
