@@ -1,4 +1,4 @@
-"""The facts from which `advance_abort` decides. `traffic.observe_abort` collects them.
+"""The facts from which `advance_abort` decides. `observe` collects them.
 
 Each default describes a workload that has a weighted route, and whose cluster is not observed.
 """

@@ -10,10 +10,9 @@ Each of the two waits also has a gate, which a merge or the cluster's proof pass
 never depends on an approval. A deadline stands in for missing knowledge, and does not override what the
 cluster shows.
 
-The strategy does two things by itself. It moves a shared object's partition, when `Step.partition` says so.
-And it stops the candidate's pods in the commit that reaches `STOPPING`, although the move keeps their count.
-Components that others depend on, such as prefill, stop after a second drain. The gate `complete` then ends
-the abort.
+`stable_capacity` moves a shared object's partition, when `Step.partition` says so. `stop_candidate` stops the
+candidate's pods in the commit that reaches `STOPPING`, although the move keeps their count. Components that
+others depend on, such as prefill, stop after a second drain. The gate `complete` then ends the abort.
 """
 
 from dataclasses import dataclass, replace

@@ -1,23 +1,18 @@
-"""Connect the state machine of `allocation.abort` to the planner: observe, advance, and publish the step.
-
-Other phases use the same wait to drain pods in a rollout.
-"""
+"""Connect the state `machine` to the planner: observe, advance, and publish the step."""
 
 from dataclasses import replace
-from datetime import datetime
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.planner.abort import machine, stable_capacity
 from gitops_rollout.planner.abort.lost_workers import restore_lost_workers
 from gitops_rollout.planner.abort.machine import Partition, Remark, Step
-from gitops_rollout.planner.abort.observe import has_late_requests, observe_abort, observe_route
+from gitops_rollout.planner.abort.observe import has_late_requests, observe_abort
+from gitops_rollout.planner.abort.record import with_abort
 from gitops_rollout.planner.allocation.model import Action, Allocation, Move
-from gitops_rollout.planner.allocation.observe import find_room_hold, is_stable_blocked, observe
+from gitops_rollout.planner.allocation.observe import find_room_hold, observe
 from gitops_rollout.planner.allocation.publish import publish_return, publish_split, publish_traffic
-from gitops_rollout.planner.state.abort import Cause, Stage, write_wait
+from gitops_rollout.planner.state.abort import Cause, Stage
 from gitops_rollout.planner.state.builder import PlanBuilder
-from gitops_rollout.planner.state.clocks import last_progress, traffic_changed
-from gitops_rollout.planner.state.facts import Answer, Fact, FactType
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.planner.strategies.parallel import sizing
@@ -104,7 +99,7 @@ def _publish(inputs: PlanInput, builder: PlanBuilder, before: Allocation, step: 
         builder = stable_capacity.protect_replicas(inputs, builder)
     elif partition is Partition.BEGIN_RETURN:
         builder = stable_capacity.restore_replicas(inputs, builder)
-    builder = builder.with_abort(step.abort)
+    builder = with_abort(builder, step.abort)
     if partition is Partition.CONTINUE_RETURN:
         builder = stable_capacity.continue_restoring(inputs, builder)
     return publish_return(inputs.kind, builder, before, step.move)
@@ -161,57 +156,4 @@ def _record_start(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     )
     if any(list_selected(state, service) == (state.candidate,) for service in services):
         abort = replace(abort, was_selected_alone=True)
-    return builder.with_abort(abort)
-
-
-def start_wait(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Start or restart the wait."""
-    return replace(builder, state=write_wait(builder.state, inputs.now))
-
-
-def wait_for_stable_binding(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Delay moving traffic until stable is back in the router policy and serves requests."""
-    return start_wait(inputs, builder.with_abort(replace(builder.state.abort, has_restored=True)))
-
-
-def end_wait(builder: PlanBuilder) -> PlanBuilder:
-    """End the wait, so that the pods may be removed."""
-    return replace(builder, state=write_wait(builder.state, None))
-
-
-def wait_deadline(builder: PlanBuilder) -> datetime | None:
-    """Return the deadline of the current wait; None if there is no wait, or it has no deadline."""
-    return builder.state.abort.deadline
-
-
-def is_overdue(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    return machine.is_overdue(builder.state.abort, observe_route(inputs, builder), builder.limits, inputs.now)
-
-
-def find_endless_drain(inputs: PlanInput, builder: PlanBuilder) -> Fact | None:
-    """Return the Drained fact of a revision that still gets new requests after `timeouts.drain`."""
-    state = builder.state
-    if route_of(state).keeps_connections:
-        return None
-    began = state.abort.since or parse_timestamp(traffic_changed(state))
-    if inputs.now < began + builder.limits.drain:
-        return None
-    return next((fact for fact, found in inputs.observation.findings.items() if found.has_arrivals), None)
-
-
-def is_held_by_cluster(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether the cluster has kept a wait from ending at its deadline, for `timeouts.rollback`."""
-    abort = builder.state.abort
-    if abort.since is None or not (abort.unsynced_at or abort.stage is Stage.RESTORING):
-        return False
-    waited = inputs.now - abort.since
-    if abort.awaits_pods:
-        waited = inputs.now - parse_timestamp(last_progress(builder.state))
-        if is_stable_blocked(inputs, builder):
-            return waited >= builder.limits.rollback
-    if abort.waits_without_deadline or abort.awaits_pods:
-        # Stable has as long to load as a candidate has.
-        is_short = inputs.observation.answer_to(Fact(FactType.ROUTABLE, builder.state.stable)) is Answer.NO
-        return is_short and waited >= builder.limits.load
-    is_unapplied = abort.unsynced_at or inputs.observation.unapplied
-    return waited >= (builder.limits.rollback if is_unapplied else builder.limits.reload)
+    return with_abort(builder, abort)

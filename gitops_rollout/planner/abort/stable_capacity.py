@@ -11,9 +11,9 @@ from dataclasses import replace
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.planner.abort import broken_replicas
+from gitops_rollout.planner.abort.record import start_wait
 from gitops_rollout.planner.allocation.observe import count_ready, find_room_hold, observe
 from gitops_rollout.planner.allocation.publish import graphs_with_full_stable
-from gitops_rollout.planner.state.abort import write_wait
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, PodState
 from gitops_rollout.planner.state.inputs import PlanInput
@@ -109,7 +109,7 @@ def _begin_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if not partition:
         return builder
     builder = _with_partition(builder, partition)
-    return replace(builder, state=write_wait(builder.state, inputs.now))  # each round has the time for a load
+    return start_wait(builder, inputs.now)  # each round has the time for a load
 
 
 def _is_unseen(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -4,7 +4,7 @@ Only changes that are safe without the history are made: scaling down, and rolli
 No scale-up is accepted and nothing is pruned. Normal planning resumes once the history is readable again.
 """
 
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import causes, publish
 from gitops_rollout.planner.phases import vetoes
 from gitops_rollout.planner.phases.commands import dispatch
 from gitops_rollout.planner.phases.observation.router_updates import apply_safe_router_change
@@ -12,7 +12,6 @@ from gitops_rollout.planner.phases.output_branch.candidate_edits import handle_c
 from gitops_rollout.planner.phases.output_branch.merges import apply_merges
 from gitops_rollout.planner.phases.source_spec import spec_changes
 from gitops_rollout.planner.phases.unattended import void_lost_approvals
-from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import CommandKind, PlanInput, PublishedPlanInput
 from gitops_rollout.planner.strategies.registry import strategy_of
@@ -42,7 +41,7 @@ def apply_safe_changes(inputs: PublishedPlanInput, builder: PlanBuilder) -> Plan
         is_draining = edited.state.is_draining or edited.state.published.has_traffic
         if rolled_back is not edited or (edited.rolling_back and is_draining):
             builder = strategy_of(inputs.kind).update_replicas(
-                inputs, draining.drain_abandoned_candidate(inputs, rolled_back)
+                inputs, publish.drain_abandoned_candidate(inputs, rolled_back)
             )
         builder = (
             spec_changes.scale_down(inputs, builder) if revisions_known or published.is_untouched else builder
@@ -62,7 +61,7 @@ def _roll_back_if_wanted(inputs: PlanInput, builder: PlanBuilder, *, revisions_k
         builder = vetoes.record_abort(inputs, builder)
         builder = builder.with_postponement(steps=(), once=False)  # only a merge may resume it
     if builder.state.is_superseded and inputs.command is not None:  # only `abort` is accepted
-        return builder.with_cause(Cause.REQUESTED)
+        return causes.make_urgent(builder)
     aborts = builder.state._has_recorded_abort or (
         inputs.command is not None
         and inputs.command.kind is CommandKind.ABORT

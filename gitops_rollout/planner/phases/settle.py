@@ -6,7 +6,7 @@ out what must be committed to the output branch as a result.
 
 from dataclasses import replace
 
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import publish
 from gitops_rollout.planner.phases.source_spec.spec_changes import correct_soak_clock
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import PlanInput
@@ -26,7 +26,7 @@ def with_accepted_strategy[AnyPlanInput: PlanInput](
 def settle(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Take traffic from an abandoned candidate first, then update the partitions and the pools."""
     builder = _with_current_counts(inputs, correct_soak_clock(inputs, builder))
-    return update_capacity_and_pools(inputs, draining.drain_abandoned_candidate(inputs, builder))
+    return update_capacity_and_pools(inputs, publish.drain_abandoned_candidate(inputs, builder))
 
 
 def _with_current_counts(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:

@@ -11,12 +11,13 @@ from gitops_rollout.planner.phases import promotion
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.metric_window import metric_checks, needed_soak_seconds
 from gitops_rollout.planner.state.router_state import is_router_change, is_stable_unbound
-from gitops_rollout.planner.state.timestamps import parse_timestamp, soak_ends_at
+from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.traffic import rounds

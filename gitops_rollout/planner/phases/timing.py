@@ -23,7 +23,6 @@ from datetime import datetime, timedelta
 from gitops_rollout.api.hold import Hold, HoldKind, first_hold
 from gitops_rollout.api.policy.calendar import Calendar
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion
-from gitops_rollout.planner.abort import publish as draining
 from gitops_rollout.planner.allocation.observe import find_room_hold
 from gitops_rollout.planner.phases import postponement, promotion, unattended
 from gitops_rollout.planner.phases.soak_demand import find_soak_demand
@@ -32,11 +31,12 @@ from gitops_rollout.planner.state import clocks
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.approvals import Promotion
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.facts import Answer, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.timestamps import parse_timestamp, soak_ends_at
+from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.traffic import rounds
@@ -113,7 +113,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
     delete_at = _auto_delete_time(builder)
     cleanup_at = max(cleanup_at, opens_at or cleanup_at) if cleanup_at and not hold else None
     passes_at = _earliest(
-        draining.wait_deadline(builder), immediate_rollback_deadline(inputs, builder, gate), cleanup_at
+        builder.state.abort.deadline, immediate_rollback_deadline(inputs, builder, gate), cleanup_at
     )
     replan_at = _earliest(
         passes_at,

@@ -21,7 +21,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import Deletion, Proof
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import first_few
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import waits
 from gitops_rollout.planner.phases import promotion
 from gitops_rollout.planner.phases.vetoes import VALUES_REJECTED
 from gitops_rollout.planner.state import gate as gates
@@ -146,7 +146,7 @@ def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
 
 def _find_cleanup_harm(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Problem | None:
     """Describe the requests that would fail if a gate removed pods or objects."""
-    if gate.step == gates.DRAINED and (fact := draining.find_endless_drain(inputs, builder)):
+    if gate.step == gates.DRAINED and (fact := waits.find_endless_drain(inputs, builder)):
         message = f"{fact.subject}: {inputs.observation.findings[fact]}. To stop them anyway, merge the gate"
         return Problem(code="DRAIN_BYPASSED", message=message)
     if gate.step == gates.COMPLETE and (names := list_collected(builder.state, inputs.key)):

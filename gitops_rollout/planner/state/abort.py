@@ -1,20 +1,17 @@
 """A return to stable as one value: its cause, its stage and its deadline.
 
-The rollout file stores it in eight keys. Only this module reads and writes them, and `State.abort` returns
-the value. `allocation.abort` decides how it advances.
+The rollout file stores it in eight keys. Only this module reads them, and `State.abort` returns the value.
+Only `abort.record` writes them.
 """
 
 from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import Enum, auto
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.time_limits import TimeLimits
-from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
-
-if TYPE_CHECKING:
-    from gitops_rollout.planner.state.model import Since, State
+from gitops_rollout.planner.state.timestamps import parse_timestamp
 
 RESTORING_STEP = "(restored)"
 """The value of `published.step` once traffic has had to wait for stable. No policy's step has this name."""
@@ -72,7 +69,7 @@ class Abort:
     has_restored: bool = False
     """Whether it is or was at `RESTORING`."""
 
-    def with_deadline(self, limits: TimeLimits, moved_at: datetime) -> "Abort":
+    def with_deadline(self, limits: TimeLimits, moved_at: datetime) -> Abort:
         """Set the deadline of the current wait. `moved_at` is the rollout's last move, such as a new wait."""
         if self.since is None or self.unsynced_at is not None or self.waits_without_deadline:
             deadline = None
@@ -104,7 +101,61 @@ class Abort:
 _NO_ABORT = Abort()
 
 
-def read_abort(state: "State") -> Abort:
+class _Published(Protocol):
+    @property
+    def step(self) -> str | None: ...
+    @property
+    def has_traffic(self) -> bool: ...
+    @property
+    def failing(self) -> bool: ...
+    @property
+    def emptied(self) -> bool: ...
+    @property
+    def awaitsPods(self) -> bool: ...  # noqa: N802
+
+
+class _Since(Protocol):
+    @property
+    def drain(self) -> str | None: ...
+    @property
+    def unsynced(self) -> str | None: ...
+    @property
+    def last_progress(self) -> str: ...
+
+
+class _Rejected(Protocol):
+    @property
+    def why(self) -> str: ...
+
+
+class _State(Protocol):
+    """The members of `model.State` from which an abort follows."""
+
+    @property
+    def attempt(self) -> int: ...
+    @property
+    def phase(self) -> RolloutPhase: ...
+    @property
+    def published(self) -> _Published: ...
+    @property
+    def since(self) -> _Since: ...
+    @property
+    def limits(self) -> TimeLimits: ...
+    @property
+    def rejected(self) -> _Rejected | None: ...
+    @property
+    def superseded(self) -> int | None: ...
+    @property
+    def forced(self) -> int | None: ...
+    @property
+    def selectedAlone(self) -> int | None: ...  # noqa: N802
+    @property
+    def is_postponed(self) -> bool: ...
+    @property
+    def is_replacing_load(self) -> bool: ...
+
+
+def read_abort(state: _State) -> Abort:
     published = state.published
     cause = _find_cause(state)
     has_restored = published.step == RESTORING_STEP
@@ -124,7 +175,7 @@ def read_abort(state: "State") -> Abort:
     return abort.with_deadline(state.limits, parse_timestamp(state.since.last_progress))
 
 
-def _find_cause(state: "State") -> Cause:
+def _find_cause(state: _State) -> Cause:
     phase = state.phase
     if phase is not RolloutPhase.ROLLING_BACK:
         return Cause.REPLACED if phase.abandons_candidate and not state.is_replacing_load else Cause.NONE
@@ -135,7 +186,7 @@ def _find_cause(state: "State") -> Cause:
     return Cause.FAILED if state.rejected is not None and state.rejected.why == "failed" else Cause.REQUESTED
 
 
-def _find_stage(state: "State", cause: Cause) -> Stage:
+def _find_stage(state: _State, cause: Cause) -> Stage:
     if state.published.has_traffic and state.published.step == RESTORING_STEP:
         return Stage.RESTORING
     if state.published.has_traffic and cause is not Cause.NONE:
@@ -145,42 +196,5 @@ def _find_stage(state: "State", cause: Cause) -> Stage:
     return Stage.NONE if cause is Cause.NONE else Stage.STOPPING
 
 
-def write_abort(state: "State", abort: Abort) -> "State":
-    """Store an abort's progress. Its stage follows from this and the traffic; `write_cause` has its cause."""
-    published = replace(
-        state.published,
-        step=RESTORING_STEP if abort.has_restored else state.published.step,
-        emptied=abort.was_stable_emptied,
-        failing=abort.is_failing,
-        awaitsPods=abort.awaits_pods,
-    )
-    return replace(
-        state,
-        published=published,
-        since=replace(state.since, drain=_format(abort.since), unsynced=_format(abort.unsynced_at)),
-        selectedAlone=state.attempt if abort.was_selected_alone else state.selectedAlone,
-    )
-
-
-def write_cause(state: "State", cause: Cause) -> "State":
-    """Store why the candidate leaves in this attempt. `REQUESTED` gives a routine return its deadlines."""
-    is_routine = cause in (Cause.SUPERSEDED, Cause.POSTPONED)
-    forced = state.attempt if cause is Cause.FORCED else state.forced
-    return replace(state, superseded=state.attempt if is_routine else None, forced=forced)
-
-
-def write_wait(state: "State", start: datetime | None) -> "State":
-    """Start the current wait, or end it with None."""
-    return replace(state, since=replace(state.since, drain=_format(start), unsynced=None))
-
-
-def copy_wait(source: "Since", target: "Since") -> "Since":
-    return replace(target, drain=source.drain, unsynced=source.unsynced)
-
-
 def _parse(timestamp: str | None) -> datetime | None:
     return parse_timestamp(timestamp) if timestamp is not None else None
-
-
-def _format(time: datetime | None) -> str | None:
-    return format_timestamp(time) if time is not None else None

@@ -8,7 +8,6 @@ from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.planner.state import approvals, model
-from gitops_rollout.planner.state.abort import Abort, Cause, write_abort, write_cause, write_wait
 from gitops_rollout.planner.state.approvals import Approval, Approvals
 from gitops_rollout.planner.state.autoscaling import Autoscaling
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
@@ -125,8 +124,8 @@ class PlanBuilder:
         """End `require_merge`."""
         return self.with_state(rewound=None)
 
-    def end_rollout(self) -> PlanBuilder:
-        """End the rollout: clear the candidate, its published step, its approval and its clocks."""
+    def clear_rollout(self) -> PlanBuilder:
+        """Clear the candidate, its published step, its approval and its soak, for `causes.end_rollout`."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
         verdicts = self.state.verdicts if self.state.rejected is not None else ()
         is_unreviewed = self.approvals.has_changed_answers and self.state.runs_without_stable
@@ -156,15 +155,8 @@ class PlanBuilder:
             deadlines={},
             postponed=self.state.postponed if self.rolling_back else None,
         )
-        ended = ended.with_state(since=replace(self.state.since, proven=None)).with_cause(Cause.NONE)
-        return replace(ended, state=write_wait(ended.state, None), approved=None)
-
-    def with_cause(self, cause: Cause) -> PlanBuilder:
-        """Record why the candidate leaves in this attempt."""
-        return replace(self, state=write_cause(self.state, cause))
-
-    def with_abort(self, abort: Abort) -> PlanBuilder:
-        return replace(self, state=write_abort(self.state, abort))
+        ended = ended.with_state(since=replace(self.state.since, proven=None))
+        return replace(ended, approved=None)
 
     @property
     def approvals(self) -> Approvals:
@@ -252,7 +244,6 @@ class _StateChanges(TypedDict, total=False):
     loadTests: tuple[LoadTest, ...]
     undecided: tuple[CheckVerdict, ...]
     approvedOnce: approvals.RolloutApproval | None
-    superseded: int | None
     rewound: int | None
     changedVectors: int | None
     changedAnswers: CheckVerdict | None

@@ -21,13 +21,12 @@ Waiting for a merge has no deadline. But a gate that is older than the progress 
 """
 
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.planner.state.abort import copy_wait
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.gate import DRAINED
-from gitops_rollout.planner.state.model import Health, Since, State
+from gitops_rollout.planner.state.model import Health, State
 from gitops_rollout.planner.state.partition_math import is_lower
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 
@@ -70,7 +69,7 @@ def start_clocks(before: State, builder: PlanBuilder, now: datetime) -> PlanBuil
     since = replace(state.since, began=(before.since.began or stamp) if is_limited else None)
     # No rollout is being observed, so drop the health record and the clocks that only observation needs.
     if builder.policy.proof is not Proof.CLUSTER or not (state.candidate or state.offered):
-        kept = copy_wait(since, Since(since.changed, since.proven, began=since.began))
+        kept = since.without_observation()
         if before.cleans_up_at_deadline and _changes_only_policy(before, state):
             kept = replace(kept, progress=min(last_progress(before), stamp))
         return builder.with_state(since=kept, health=None)
@@ -201,3 +200,12 @@ def _gains_replicas(before: State, after: State) -> bool:
     """Return whether the partition fell because of a step, rather than because of scaling."""
     by_step = before.published.step != after.published.step or not _is_scaled(before, after)
     return by_step and is_lower(after.partition or {}, before.partition or {})
+
+
+def soak_ends_at(state: State, soak_length: int) -> datetime | None:
+    """Return when the current step's soak ends; None while it is paused or has not started."""
+    since = state.since
+    # `proven` is when the soak started.
+    if since.proven is None or since.paused is not None:
+        return None
+    return parse_timestamp(since.proven) + timedelta(seconds=soak_length + since.pausedSeconds)

@@ -344,6 +344,10 @@ class Since:
     def last_progress(self) -> str:
         return self.progress or self.changed
 
+    def without_observation(self) -> Since:
+        """Drop the clocks that only an observed rollout needs."""
+        return Since(self.changed, self.proven, self.drain, unsynced=self.unsynced, began=self.began)
+
 
 @dataclass(frozen=True, slots=True)
 class Crash:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.policy.policy import Proof
+from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.emergency_stop import EmergencyStop, combine_stops
 from gitops_rollout.planner.state.facts import Observation
 from gitops_rollout.planner.state.gate import current_step
@@ -18,7 +19,7 @@ from gitops_rollout.planner.state.metric_window import needed_soak_seconds
 from gitops_rollout.planner.state.model import Health, Since, State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.rollout_file import NAME, parse_rollout_file
-from gitops_rollout.planner.state.timestamps import format_timestamp, soak_ends_at
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.guards.decide import decide
 from gitops_rollout.reconcile.guards.surroundings import Surroundings
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan

@@ -1,4 +1,4 @@
-"""One module writes the candidate's traffic, and one knows how an abort is stored."""
+"""One module writes the candidate's traffic, and two know how an abort is stored."""
 
 import ast
 import re
@@ -31,7 +31,7 @@ def uses_abort_key(node):
     return False
 
 
-def test_one_module_reads_and_writes_the_keys_of_an_abort():
+def test_one_module_reads_the_keys_of_an_abort_and_one_writes_them():
     """The simulator's invariants read the keys themselves, so that a wrong reading cannot move the judge."""
     names = re.compile(
         "|".join(rf"\.{key}\b|\b{key}=" for keys in ABORT_KEYS.values() for key in keys) + "|RESTORING_"
@@ -42,7 +42,7 @@ def test_one_module_reads_and_writes_the_keys_of_an_abort():
         for path, text in texts.items()
         if names.search(text) and any(map(uses_abort_key, ast.walk(ast.parse(text))))
     ]
-    assert users == [PACKAGE / "planner/state/abort.py"]
+    assert sorted(users) == [PACKAGE / "planner/abort/record.py", PACKAGE / "planner/state/abort.py"]
 
 
 def test_the_diagram_of_an_abort_is_up_to_date():

@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 from gitops_rollout.output.gates.text.context import GateContext
+from gitops_rollout.planner.abort import waits
 from gitops_rollout.planner.phases.promotion import is_rollout_gate
 from gitops_rollout.planner.phases.unattended import decide_unattended
-from gitops_rollout.planner.state.abort import write_wait
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.gate import Gate, rollout_steps
 from gitops_rollout.planner.state.inputs import Desired, PlanInput, Presence
@@ -41,7 +41,7 @@ def _state_after_merge(kind: Kind, state: State, merged: Gate) -> State:
     is_step = any(step.name == merged.base_step for step in rollout_steps(kind, state))
     step = merged.base_step if is_step else state.published.step
     return replace(
-        write_wait(state, None),
+        waits.end_by_gate(state),
         candidate=state.offered,
         published=replace(state.published, step=step, weight=state.published.weight or 1),
         rewound=None,

@@ -11,6 +11,7 @@ from typing import Literal
 
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.planner.abort import causes
 from gitops_rollout.planner.phases import due_gate, vetoes
 from gitops_rollout.planner.phases.commands import promote, rollback, verdicts
 from gitops_rollout.planner.phases.commands.baselines import pin_baselines, why_import_conflicts
@@ -18,13 +19,11 @@ from gitops_rollout.planner.phases.observation import stuck_rollback
 from gitops_rollout.planner.phases.source_spec import resizing
 from gitops_rollout.planner.phases.source_spec.spec_changes import find_source_revision
 from gitops_rollout.planner.state import gate as gates
-from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.external_checks import blocking_checks
 from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput, PublishedPlanInput
 from gitops_rollout.planner.state.model import Rejected
 from gitops_rollout.planner.state.veto import Veto
-from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.legacy import LegacyRevision, find_workload_uid, read_legacy_revision
 from gitops_rollout.workloads.revisions.record import Revision
@@ -58,9 +57,7 @@ def _reject_stopped(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             code, rejected = "CANDIDATE_UNHEALTHY", replace(rejected, unhealthy=stop.reason)
         message = f"{revision.id} failed while Git was unavailable, and is rolled back: {stop.reason}"
         builder = end_attempt(builder.with_state(rejected=rejected)).note(code, message)
-    if stop.is_failing and builder.rolling_back and builder.state.published.has_traffic:
-        return builder.with_abort(replace(builder.state.abort, is_failing=True))
-    return builder
+    return causes.mark_failing(builder) if stop.is_failing and builder.rolling_back else builder
 
 
 def _leaves_abort_to_service(inputs: PlanInput, builder: PlanBuilder) -> bool:
@@ -102,16 +99,14 @@ def _abort(inputs: PlanInput, builder: PlanBuilder, command: Command) -> PlanBui
     state = builder.state
     if state.held is not None and state.held.revision != state.stable:
         builder = builder.with_state(held=None)  # its target waits for the candidate to leave
-    is_forced = command.force and state.candidate is not None and route_of(state).selects_pods
-    return builder.with_cause(Cause.FORCED) if is_forced else builder
+    return causes.apply_force(builder, command)
 
 
 def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if builder.state.offered is not None:
         return end_attempt(mark_aborted(inputs, builder))
     if builder.state.is_postponed or builder.state.is_superseded:
-        # It is leaving already, and the deadlines of an abort apply from now on.
-        return mark_aborted(inputs, builder).with_cause(Cause.REQUESTED)
+        return causes.make_urgent(mark_aborted(inputs, builder))
     if _is_newly_vetoed(builder) and builder.state.rejected is None:
         builder = mark_aborted(inputs, builder)
     # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
@@ -131,13 +126,8 @@ def _is_newly_vetoed(builder: PlanBuilder) -> bool:
 
 def mark_forced(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record an `abort --force`, after which the candidate does not count as capacity."""
-    if not _is_forced(inputs, builder):
-        return builder
-    return builder.with_abort(replace(builder.state.abort, is_failing=True))
-
-
-def _is_forced(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    return inputs.command is not None and inputs.command.force and builder.state.published.has_traffic
+    is_forced = inputs.command is not None and inputs.command.force
+    return causes.mark_failing(builder) if is_forced else builder
 
 
 def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:

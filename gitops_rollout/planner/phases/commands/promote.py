@@ -21,11 +21,12 @@ from gitops_rollout.planner.phases.unattended import decide_unattended
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, Promotion
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.external_checks import bypassed_checks
 from gitops_rollout.planner.state.gate import COMPLETE, Gate
 from gitops_rollout.planner.state.inputs import Command, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.planner.state.metric_window import needed_soak_seconds
-from gitops_rollout.planner.state.timestamps import format_timestamp, soak_ends_at
+from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.planner.strategies.live_ordinals import count_renumbered, hold_for_gaps
 from gitops_rollout.planner.strategies.registry import strategy_of
 

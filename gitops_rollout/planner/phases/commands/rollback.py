@@ -16,12 +16,12 @@ decides when the source's revision may follow.
 
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.planner.abort import causes
 from gitops_rollout.planner.phases import due_gate, timing, vetoes
 from gitops_rollout.planner.phases.output_branch.merges import take_gate
 from gitops_rollout.planner.phases.settle import settle
 from gitops_rollout.planner.phases.unattended import Authority, decide_unattended
 from gitops_rollout.planner.state import gate as gates
-from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
@@ -157,7 +157,7 @@ def hold_target(inputs: PlanInput, builder: PlanBuilder, command: Command) -> Pl
     must_wait = state.candidate is not None and target.id not in (state.stable, state.offered)
     builder = builder.with_state(held=held if must_wait or target.digest != source_digest else None)
     # The command overrides an earlier rejection, and does not wait for a postponed rollout's next try.
-    return builder.with_postponement(retryAt=None).with_state(rejected=None).with_cause(Cause.REQUESTED)
+    return causes.make_urgent(builder.with_postponement(retryAt=None).with_state(rejected=None))
 
 
 def _is_backward(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> bool:

@@ -17,7 +17,7 @@ from datetime import timedelta
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.planner import transitions
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import waits
 from gitops_rollout.planner.phases import due_gate, timing
 from gitops_rollout.planner.phases.observation import (
     autoscaler,
@@ -211,7 +211,7 @@ def _missing_transition_facts(inputs: PlanInput, builder: PlanBuilder, gate: Gat
         return (LIVE,)
     waived = {_waived_stable_fact(inputs, builder, gate), *stuck_rollback.waived_facts(inputs, builder, gate)}
     if gate.step == gates.DRAINED:  # the gate then opens, so that a person can end the drain
-        waived.add(draining.find_endless_drain(inputs, builder))
+        waived.add(waits.find_endless_drain(inputs, builder))
     return tuple(
         fact
         for fact in inputs.observation.missing(transitions.required_facts(builder.state, gate))

@@ -12,8 +12,7 @@ Its changes have gate names. `UNBIND` removes the candidate (the revision that i
 
 from dataclasses import replace
 
-from gitops_rollout.planner.abort import publish as draining
-from gitops_rollout.planner.abort import stable_capacity
+from gitops_rollout.planner.abort import stable_capacity, waits
 from gitops_rollout.planner.phases import timing
 from gitops_rollout.planner.routers import router_policy
 from gitops_rollout.planner.state import gate as gates
@@ -42,10 +41,7 @@ def apply_router_change(inputs: PlanInput, builder: PlanBuilder, change: str) ->
         builder,
         router_policy.bindings_after_change(inputs.kind, builder.history, builder.state, change),
     )
-    if change in (gates.UNBIND, gates.RESTORE) and draining.is_overdue(inputs, builder):
-        # Restart the wait, so that the routers get one timeout to accept the new policy.
-        return draining.start_wait(inputs, builder)
-    return builder
+    return waits.wait_for_routers(inputs, builder, change)
 
 
 def _with_next_policy(inputs: PlanInput, builder: PlanBuilder, bindings: Bindings) -> PlanBuilder:
@@ -71,7 +67,7 @@ def reissue_if_overtaken(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
 
 def is_unbind_forced(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool:
     """Return whether the candidate's binding is removed without proof, because the deadline has passed."""
-    return gate is not None and gate.step == gates.UNBIND and draining.is_overdue(inputs, builder)
+    return gate is not None and gate.step == gates.UNBIND and waits.is_overdue(inputs, builder)
 
 
 def is_restore_early(inputs: PlanInput, builder: PlanBuilder, change: str | None) -> bool:
@@ -95,7 +91,7 @@ def apply_safe_router_change(inputs: PlanInput, builder: PlanBuilder) -> PlanBui
     if (
         change == gates.UNBIND
         and inputs.observation.missing(required)
-        and not draining.is_overdue(inputs, builder)
+        and not waits.is_overdue(inputs, builder)
     ):
         return builder
     return (

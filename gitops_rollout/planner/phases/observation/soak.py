@@ -19,11 +19,12 @@ from gitops_rollout.planner import transitions
 from gitops_rollout.planner.phases import timing
 from gitops_rollout.planner.phases.soak_demand import find_soak_demand, has_failing_check, list_check_facts
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.facts import LIVE, Answer, Fact
 from gitops_rollout.planner.state.gate import Gate, current_step
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.metric_window import needed_soak_seconds
-from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp, soak_ends_at
+from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 
 MAX_PAUSES = 10
 """After this many pauses, an unreadable cluster no longer pauses the soak, because each pause costs two

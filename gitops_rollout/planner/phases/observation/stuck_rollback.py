@@ -15,8 +15,7 @@ a revision that is not offered again.
 """
 
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.planner.abort import broken_replicas, stable_capacity
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import broken_replicas, stable_capacity, waits
 from gitops_rollout.planner.phases import due_gate, timing, vetoes
 from gitops_rollout.planner.phases.output_branch.merges import take_gate
 from gitops_rollout.planner.phases.source_spec.spec_changes import find_source_revision
@@ -34,7 +33,7 @@ def is_stuck(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> bool
 
     Pods of stable that are still starting extend that to the progress deadline: a large model loads slowly.
     """
-    if builder.rolling_back and draining.is_held_by_cluster(inputs, builder):
+    if builder.rolling_back and waits.is_held_by_cluster(inputs, builder):
         return True
     if gate is None or builder.policy.proof is not Proof.CLUSTER or not _ends_rollback(builder, gate):
         return False

@@ -16,8 +16,8 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Json, at, sequence
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
+from gitops_rollout.planner.abort import causes
 from gitops_rollout.planner.state import gate as gates
-from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.external_checks import external_checks
 from gitops_rollout.planner.state.facts import CapacityWait
@@ -188,10 +188,7 @@ def _give_way(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         return _withdraw(builder)
     if smaller := step_back.step_back(inputs, builder):
         return smaller
-    builder = _withdraw(builder)
-    state = builder.state
-    # Nothing has failed, so its traffic waits for stable without a deadline.
-    return builder.with_cause(Cause.POSTPONED) if state.published.has_traffic else builder
+    return causes.postpone(_withdraw(builder))
 
 
 def _withdraw(builder: PlanBuilder) -> PlanBuilder:

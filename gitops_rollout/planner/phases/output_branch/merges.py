@@ -11,7 +11,7 @@ from enum import StrEnum
 
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.policy.policy import MAX_FORMER_STABLES
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import causes, publish, waits
 from gitops_rollout.planner.allocation.publish import (
     publish_traffic,
     with_diversion,
@@ -186,9 +186,9 @@ def take_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate, approva
     elif gate.stable_replicas is not None:
         builder = strategy_of(inputs.kind).stable_shrinks(inputs, builder, gate)
     elif gate.step == gates.TRAFFIC_TO_STABLE:
-        builder = draining.remove_candidate_traffic(inputs, builder)
+        builder = publish.remove_candidate_traffic(inputs, builder)
     elif gate.step == gates.DRAINED and gate.partition is None:
-        builder = draining.end_wait(builder)
+        builder = replace(builder, state=waits.end_by_gate(builder.state))
     elif gate.step in (gates.COMPLETE, gates.DELETE, gates.UNPROTECTED):
         builder = _apply_workload_gate(inputs, builder, gate)
     elif gate.partition is None:
@@ -238,13 +238,15 @@ def _apply_workload_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Ga
     state, now = builder.state, format_timestamp(inputs.now)
     match gate.step:
         case gates.COMPLETE if state.offered is not None:
-            builder = vetoes.mark_completed(builder.end_rollout(), state.offered)
+            builder = vetoes.mark_completed(causes.end_rollout(builder), state.offered)
             # `turns` counts the reorderings of the old stable's roles, and starts again.
             return builder.with_state(stable=state.offered, stables=_list_former_stables(state), turns=0)
         case gates.COMPLETE:  # nothing is offered: this ends a rollback to stable
             # The next revision may start before stable can answer again.
             is_down = inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.stable)) is Answer.NO
-            return builder.end_rollout().with_state(stableAnswers=state.stableAnswers if is_down else ())
+            return causes.end_rollout(builder).with_state(
+                stableAnswers=state.stableAnswers if is_down else ()
+            )
         # Deletion moves to its next stage: first without prune protection, then removing the folder.
         case gates.DELETE:
             return builder.with_state(withdraw=Withdraw("unprotected", now))
@@ -306,7 +308,7 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
         # traffic.
         return builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))
     strategy = strategy_of(inputs.kind)
-    builder = strategy.step_taken(inputs, draining.end_wait(builder), partition)
+    builder = strategy.step_taken(inputs, replace(builder, state=waits.end_by_gate(builder.state)), partition)
     since = replace(builder.state.since, proven=format_timestamp(inputs.now))
     builder = builder.with_state(candidate=state.offered, since=since)
     builder = builder.with_partition(partition, lowest_partition(state.lowest_partition, partition))

@@ -14,7 +14,7 @@ revision's routers may use.
 
 from dataclasses import replace
 
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import waits
 from gitops_rollout.planner.allocation.publish import publish_split, publish_traffic
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, Approval
@@ -103,7 +103,7 @@ def _fall_back_parallel(
     builder = strategy_of(inputs.kind).stable_restored(inputs, builder)
     builder = _lower_traffic_to_approval(inputs, builder, approval)
     if builder.state.published != before:
-        builder = draining.start_wait(inputs, builder)
+        builder = waits.drain_before_stopping(inputs, builder)
     message = "an approval was reverted: traffic leaves first, then the idle replicas stop"
     step = builder.state.published.step if routing.is_restoring_stable(builder.state) else step
     return builder.with_published(step=step).note("APPROVAL_WITHDRAWN", message)
@@ -122,7 +122,7 @@ def _lower_traffic_to_approval(
         return builder
     # Stable was removed from the router policy, and cannot take traffic until it is back in it.
     if is_stable_unbound(builder.state):
-        return draining.wait_for_stable_binding(inputs, builder)
+        return waits.wait_for_stable_binding(inputs, builder)
     header, weight = False, 0
     if approval is not None and approval.step.endswith(TRAFFIC_SUFFIX):
         header, weight = approval.allows.get("header") is True, _approved_weight(approval)

@@ -18,7 +18,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.policy import Deletion
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.planner.abort import stable_capacity
+from gitops_rollout.planner.abort import causes, stable_capacity
 from gitops_rollout.planner.phases import fix_forward, vetoes
 from gitops_rollout.planner.phases.source_spec import (
     replica_ownership,
@@ -26,7 +26,6 @@ from gitops_rollout.planner.phases.source_spec import (
     started_rollback,
     succession,
 )
-from gitops_rollout.planner.state.abort import Cause
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType
 from gitops_rollout.planner.state.gate import rollout_steps
@@ -269,7 +268,7 @@ def _move_towards(inputs: PlanInput, builder: PlanBuilder, wanted: Revision) -> 
         return builder
     if wanted.id == state.stable:
         if state.is_superseded or state.postponed is not None:
-            builder = builder.drop_postponement().with_cause(Cause.REQUESTED)  # as urgent as an abort
+            builder = causes.make_urgent(builder.drop_postponement())
         return end_attempt(builder) if state.offered is not None else builder
     # The wanted revision is still rejected, or is on offer already.
     if builder.state.rejected is not None or wanted.id == state.offered:
@@ -313,8 +312,7 @@ def _supersede(inputs: PlanInput, builder: PlanBuilder, state: State, wanted: Re
             "the source wants another revision: the candidate drains first, then a gate opens for the new one"
         )
         builder = end_attempt(builder).with_state(origin=Origin(wanted.id)).note("DRAINS_FIRST", message)
-        is_routine = state.held is None and state.published.has_traffic and not is_reverted
-        return builder.with_cause(Cause.SUPERSEDED) if is_routine else builder
+        return causes.supersede(builder, is_reverted=is_reverted)
     return offer_revision(builder, wanted) if state.held else _offer_from_source(inputs, builder, wanted)
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import waits
 from gitops_rollout.planner.allocation.publish import publish_traffic
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.builder import PlanBuilder
@@ -85,7 +85,7 @@ def lower_traffic_before_scaling(
         return builder, False
     builder = publish_traffic(builder, weight, header=header)
     if scales_down:
-        builder = draining.start_wait(inputs, builder)
+        builder = waits.drain_before_stopping(inputs, builder)
     return builder, True
 
 

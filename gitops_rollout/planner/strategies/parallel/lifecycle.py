@@ -1,25 +1,17 @@
 """Grow, scale and shut down the workload objects of the parallel (blue/green) strategy.
 
 Each revision runs in an object of its own, called its "graph". The candidate's size is the desired replica
-count minus the partition. The outgoing revision is stable in a rollout and the candidate in a rollback. It is
-shut down in this order:
-
-1. Its traffic is removed, and its requests drain.
-2. Most of its components are scaled to zero.
-3. The components that the others need until they have stopped, such as prefill, are scaled to zero, and the
-   graph loses its prune protection (the annotations that keep Argo CD or Flux from deleting it).
-4. The graph is removed once its pods are confirmed to be gone.
+count minus the partition. `abort.shutdown` has the order in which an outgoing revision stops.
 """
 
-from collections.abc import Collection
 from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.planner.abort import publish as draining
-from gitops_rollout.planner.abort.shutdown_order import components_behind_frontends
+from gitops_rollout.planner.abort import shutdown
+from gitops_rollout.planner.abort.stop_candidate import stop_candidate_object
 from gitops_rollout.planner.allocation import refit
-from gitops_rollout.planner.allocation.describe import describe, to_replicas
+from gitops_rollout.planner.allocation.describe import describe
 from gitops_rollout.planner.allocation.publish import (
     graphs_after_step,
     publish_move,
@@ -33,7 +25,7 @@ from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.inputs import PlanInput
-from gitops_rollout.planner.state.model import Graph, Published, State
+from gitops_rollout.planner.state.model import Published, State
 from gitops_rollout.planner.state.partition_math import build_stages
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.router_state import is_stable_unbound
@@ -42,7 +34,6 @@ from gitops_rollout.planner.strategies.autoscaling import forget_autoscaling
 from gitops_rollout.planner.strategies.bounds import replica_bounds
 from gitops_rollout.planner.strategies.parallel import creation, downtime, no_surge, sizing
 from gitops_rollout.planner.strategies.parallel.next_gate import step_move
-from gitops_rollout.planner.traffic import own_routes
 from gitops_rollout.workloads.protocol import Kind
 
 
@@ -55,7 +46,7 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     kept = tuple(graph for graph in state.graphs if graph.stage != "named" or graph.revision in wanted)
     builder = builder.with_state(graphs=kept)
     if builder.rolling_back:
-        return _roll_back(inputs, builder)
+        return stop_candidate_object(inputs, builder)
     if state.is_replacing_load:
         loading = replace(builder.state, offered=state.candidate)
         sized = graphs_after_step(inputs.kind, builder.history, loading, state.partition or {})
@@ -65,7 +56,7 @@ def update_graphs(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     # Stable's shutdown ends once the candidate has all traffic and the drain is over.
     if state.published.traffic_percent != 100 or state.is_draining:
         return builder
-    return _mark_leaving(builder, _graphs_in_final_shutdown(inputs, builder, state.stable))
+    return shutdown.mark_leaving(builder, shutdown.graphs_in_final_shutdown(inputs, builder, state.stable))
 
 
 def _update_without_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
@@ -111,69 +102,6 @@ def _shrink_to_approved(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     )
 
 
-def _roll_back(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Shut the candidate down once its requests have drained. `advance_abort` has restored stable."""
-    kind = inputs.kind
-    may_have_requests = builder.state.published.has_traffic or builder.state.is_draining
-    candidate = builder.state.candidate
-    graph = builder.state.graph(candidate)
-    if graph is None:
-        return builder
-    # The last merged gate may have added replicas that the graph does not record yet (a `named` graph records
-    # none). Record them, unless the shutdown is already under way.
-    if graph.stage == "named" or (
-        may_have_requests and not _graphs_in_final_shutdown(inputs, builder, candidate)
-    ):
-        builder = _keep_merged_replicas(inputs, builder)
-    # Still in phase 1 of the shutdown (see the module docstring), or already past phase 3.
-    if may_have_requests or graphs.is_shut_down(builder.state, candidate):
-        return builder
-    if _awaits_approval_to_stop(builder):
-        return draining.start_wait(inputs, builder)
-    nearly_stopped = _graphs_in_final_shutdown(inputs, builder, candidate)
-    if not nearly_stopped:
-        # Phase 2: stop all but the components that stop last.
-        return _stop_unused_candidate(inputs, builder)
-    # Phase 3: stop those too. A partition at the full size means a candidate without replicas.
-    builder = _mark_leaving(builder, nearly_stopped)
-    full_size = sizing.full_replicas(kind, builder.history, builder.state, candidate)
-    return builder.with_partition(full_size, builder.state.lowest_partition or full_size)
-
-
-def _stop_unused_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    if own_routes.keeps_candidate(inputs, builder):
-        return builder
-    if own_routes.was_candidate_kept(builder):  # the user's route has only just moved
-        return draining.start_wait(inputs, builder)
-    return _begin_shutdown(inputs, builder, builder.state.candidate)
-
-
-def _awaits_approval_to_stop(builder: PlanBuilder) -> bool:
-    """Return whether stopping the candidate would restart stable's pods, which no deadline may decide."""
-    state, approved = builder.state, builder.approved
-    is_approved = approved is not None and (approved.step, approved.attempt) == (gates.DRAINED, state.attempt)
-    return not is_approved and bool(graphs.shared_deletion_label(builder.history, state))
-
-
-def _keep_merged_replicas(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Keep the replicas of a gate that was merged just before the candidate was abandoned.
-
-    They may already be running, and one commit must not remove both traffic and replicas. A new graph gets
-    only the replicas of its gate.
-
-    For example, the user merged a step from 2 to 4 replicas and aborted before the service ran again. The
-    candidate keeps 4 until its requests have drained.
-    """
-    state = builder.state
-    if builder.history.get(state.candidate) is None:
-        return builder  # an unreadable revision is left unchanged
-    published = graphs.replicas_of(state, state.candidate)
-    size = sizing.divided_replicas(inputs.kind, builder.history, state, state.candidate)
-    approved = to_replicas(size, state.partition or {})
-    merged = {name: max(count, published.get(name, 0)) for name, count in approved.items()}
-    return publish_replicas(builder, state.candidate, merged)
-
-
 def shrink_stable(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> PlanBuilder:
     """Apply a `drained` gate: scale stable to what its traffic needs, or shut it down if it gets none."""
     state = with_confirmed_split(inputs.kind, builder.history, builder.state)
@@ -182,7 +110,7 @@ def shrink_stable(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> 
         return builder
     stable_replicas = gate.stable_replicas or {}
     if state.published.traffic_percent == 100 and not any(stable_replicas.values()):
-        return _begin_shutdown(inputs, builder, state.stable)
+        return shutdown.begin_shutdown(inputs, builder, state.stable)
     return publish_replicas(builder, state.stable, stable_replicas)
 
 
@@ -194,81 +122,11 @@ def shrink_stable_for_step(inputs: PlanInput, builder: PlanBuilder, partition: T
     move = step_move(kind, history, state, partition)
     builder = publish_split(builder, move.weight)
     stable_graphs = graphs.graphs_of(state, state.stable)
-    if move.weight == 100 and any(components_stopped_last(inputs, builder, graph) for graph in stable_graphs):
-        return _begin_shutdown(inputs, builder, state.stable)
+    if move.weight == 100 and any(
+        shutdown.components_stopped_last(inputs, builder, graph) for graph in stable_graphs
+    ):
+        return shutdown.begin_shutdown(inputs, builder, state.stable)
     return publish_replicas(builder, state.stable, move.stable)
-
-
-def _begin_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> PlanBuilder:
-    """Begin a revision's shutdown: scale its unshared components to zero, except those that stop last.
-
-    A graph with no replicas left loses its prune protection.
-    """
-    state, shared_names = builder.state, graphs.shared_graph_names(builder.state, revision)
-    by_revision = {graph.revision: graph for graph in state.graphs}
-    empty = []
-    needs_second_phase = False
-    for graph in graphs.graphs_of(state, revision):
-        stopped_last = components_stopped_last(inputs, builder, graph)
-        remaining = {
-            name: count if name in stopped_last else 0
-            for name, count in graphs.exclusive_replicas(state, graph, revision).items()
-        }
-        if remaining:  # otherwise leave `replicas` alone, because None means the source's counts
-            by_revision[graph.revision] = replace(graph, replicas={**(graph.replicas or {}), **remaining})
-        needs_second_phase = needs_second_phase or any(remaining.values())
-        if graph.name not in shared_names and not any(remaining.values()):
-            empty.append(graph)
-    builder = _mark_leaving(builder.with_state(graphs=tuple(by_revision.values())), empty)
-    return draining.start_wait(inputs, builder) if needs_second_phase else builder
-
-
-def _mark_leaving(builder: PlanBuilder, leaving: Collection[Graph]) -> PlanBuilder:
-    """Scale the graphs to zero and mark them `leaving`, which removes their prune protection."""
-    revisions = {graph.revision for graph in leaving}
-    return builder.with_state(
-        graphs=tuple(
-            replace(graph, replicas=dict.fromkeys(graph.replicas or {}, 0), stage="leaving")
-            if graph.revision in revisions
-            else graph
-            for graph in builder.state.graphs
-        )
-    )
-
-
-def components_stopped_last(inputs: PlanInput, builder: PlanBuilder, graph: Graph) -> frozenset[str]:
-    """Return the components of a graph that must stop last; none if it has no other components.
-
-    For example, decode workers need prefill to finish their requests, so prefill stops last. Behind a
-    Service, the frontends need all others until their connections are closed.
-    """
-    parallel, recorded = inputs.kind.parallel, builder.history.get(graph.revision)
-    if parallel is None or recorded is None or builder.state.stops_stable_first:
-        return frozenset()
-    if behind := components_behind_frontends(builder.state, graph):
-        return behind
-    last = parallel.components_stopped_last(recorded.text)
-    # The routers that a router-only graph has replaced are not in use.
-    replaced = {name for other in builder.state.graphs if other.workers == graph.name for name in other.holds}
-    return last if (graph.replicas or {}).keys() - replaced - last else frozenset()
-
-
-def _graphs_in_final_shutdown(inputs: PlanInput, builder: PlanBuilder, revision: str | None) -> list[Graph]:
-    """Return an outgoing revision's graphs that are between phases 2 and 3 of the shutdown.
-
-    That is when only the components that stop last have replicas. A graph is left out if it has no such
-    components, is shared with the other revision, or is already `leaving`.
-    """
-    state, shared_names = builder.state, graphs.shared_graph_names(builder.state, revision)
-    nearly_stopped = []
-    for graph in graphs.graphs_of(state, revision):
-        stopped_last = components_stopped_last(inputs, builder, graph)
-        replicas = graphs.exclusive_replicas(state, graph, revision)
-        if any(count for name, count in replicas.items() if name not in stopped_last):
-            return []
-        if stopped_last and graph.name not in shared_names and graph.stage != "leaving":
-            nearly_stopped.append(graph)
-    return nearly_stopped
 
 
 def lower_weight_before_scaling(

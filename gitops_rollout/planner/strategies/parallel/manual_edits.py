@@ -14,11 +14,11 @@ from dataclasses import replace
 
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.workload import Thresholds
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import shutdown, waits
 from gitops_rollout.planner.allocation.describe import to_replicas
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
-from gitops_rollout.planner.strategies.parallel import lifecycle, sizing
+from gitops_rollout.planner.strategies.parallel import sizing
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from gitops_rollout.workloads.protocol import ParallelObjects
 
@@ -87,7 +87,7 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
         or (outgoing == state.stable and state.published.traffic_percent != 100)
     ):
         return builder
-    stopped_last = lifecycle.components_stopped_last(inputs, builder, graph)
+    stopped_last = shutdown.components_stopped_last(inputs, builder, graph)
     on_branch = _stoppable_replicas(parallel, objects[graph.name])
     # Ignore autoscaled components: the object does not show their counts.
     others = (graph.replicas or {}).keys() - stopped_last - observed_counts(state.accepted.controls).keys()
@@ -103,7 +103,7 @@ def restart_shutdown(inputs: PlanInput, published: PublishedState, builder: Plan
         return builder
     revived = replace(graph, replicas=replicas, stage="serving")
     graphs = tuple(revived if other is graph else other for other in state.graphs)
-    return draining.start_wait(inputs, builder.with_state(graphs=graphs))
+    return waits.drain_before_stopping(inputs, builder.with_state(graphs=graphs))
 
 
 def _stoppable_replicas(parallel: ParallelObjects, manifest: Object) -> Thresholds:

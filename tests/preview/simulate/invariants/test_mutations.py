@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from gitops_rollout.output.render import object_files, traffic, workload
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import publish as abort_steps
 from gitops_rollout.planner.phases import timing
 from gitops_rollout.planner.phases.observation import checks
 from gitops_rollout.planner.phases.output_branch import merges
@@ -136,7 +136,7 @@ MUTATIONS = {
         faults="lag,changes,orders",
     ),
     "a way back waits for people": Mutation(
-        draining,
+        abort_steps,
         "drain_abandoned_candidate",
         lambda _real: lambda _inputs, draft: draft,
         "an abort first moves all traffic back to stable",

@@ -8,12 +8,11 @@ from gitops_rollout.output.render import workload
 from gitops_rollout.planner import transitions
 from gitops_rollout.planner.abort import machine as abort
 from gitops_rollout.planner.abort import observe as observe_abort
-from gitops_rollout.planner.abort import publish as draining
+from gitops_rollout.planner.abort import shutdown, waits
 from gitops_rollout.planner.allocation import limits, publish
 from gitops_rollout.planner.phases.observation import advance
 from gitops_rollout.planner.state import builder
 from gitops_rollout.planner.state.facts import Answer, FactType, Observation
-from gitops_rollout.planner.strategies.parallel import lifecycle
 from gitops_rollout.planner.transitions import Transition
 from gitops_rollout.workloads.dynamograph.rendering import parallel as parallel_graphs
 from tests.preview.simulate.support.mutations import Mutation
@@ -38,7 +37,7 @@ def _caps_prefill_at_one(real: Any) -> Any:
 def _keeps_its_replicas(_real: Any) -> Any:
     def gone(draft: Any, graphs: Any) -> Any:
         rest = tuple(graph for graph in draft.state.graphs if graph not in graphs)
-        return draining.end_wait(draft).with_state(graphs=rest)
+        return replace(draft, state=waits.end_by_gate(draft.state)).with_state(graphs=rest)
 
     return gone
 
@@ -94,7 +93,7 @@ GRAPH_MUTATIONS = {
         also=("routers-keep-to-their-graph",),
     ),
     "prefill goes with the others": Mutation(
-        lifecycle,
+        shutdown,
         "components_stopped_last",
         lambda _real: lambda _inputs, _draft, _graph: frozenset(),
         "prefill workers are scaled to zero last",
@@ -136,8 +135,8 @@ GRAPH_MUTATIONS = {
         faults="changes,orders",
     ),
     "a graph goes with its replicas": Mutation(
-        lifecycle,
-        "_mark_leaving",
+        shutdown,
+        "mark_leaving",
         _keeps_its_replicas,
         "a graph is scaled to zero before it is removed",
         policy="new-graph",

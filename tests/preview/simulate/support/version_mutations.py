@@ -6,9 +6,10 @@ from typing import Any
 
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.planner import transitions
+from gitops_rollout.planner.abort import shutdown, stop_candidate
 from gitops_rollout.planner.allocation import limits
 from gitops_rollout.planner.state.facts import FactType
-from gitops_rollout.planner.strategies.in_place_update import partition, scaling
+from gitops_rollout.planner.strategies.in_place_update import scaling
 from gitops_rollout.planner.strategies.parallel import lifecycle, next_gate
 from gitops_rollout.workloads.modelserving import guarantees
 from gitops_rollout.workloads.modelserving.revision import controls
@@ -21,7 +22,7 @@ _ON_STABLE = "replicas added during a rollout start on stable"
 def _gone_at_once(_real: Any) -> Any:
     def taken_back(_inputs: Any, draft: Any) -> Any:
         candidate = draft.state.candidate
-        return lifecycle._mark_leaving(
+        return shutdown.mark_leaving(
             draft, [graph for graph in draft.state.graphs if graph.revision == candidate]
         )
 
@@ -62,7 +63,7 @@ VERSION_MUTATIONS = {
         faults="scaling",
     ),
     "a way back writes a partition that holds nothing": Mutation(
-        partition,
+        stop_candidate,
         "_omits_partition",
         lambda _real: lambda _inputs, _draft: False,
         "no published spec makes the controller get stuck",
