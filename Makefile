@@ -8,7 +8,7 @@ CORES := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 test: WORKERS ?= $(shell expr $(CORES) + 1)
 test-pure: WORKERS ?= $(CORES)
 # Each of these starts servers of its own, so memory is the limit.
-test-ci test-slow test-changed ci-rank: WORKERS ?= 3
+test-ci test-slow test-changed: WORKERS ?= 3
 # Tests use fixed seeds. SEED=fresh draws a new one, and SEED=NUMBER repeats that run.
 ifeq ($(SEED),fresh)
 override SEED := $(shell $(PYTHON) -c 'import random; print(random.randrange(1, 2**32))')
@@ -27,7 +27,7 @@ TOOLS := $(VENV)-tools
 SECONDS := 60
 # With 1, `test-slow` runs every property test, and all simulations and matrices at their full size.
 LONG ?= 1
-# Limits `test-ci`, `test-slow`, `ci-rank`, `test-vllm` or `test-node` to some folders or files.
+# Limits `test-ci`, `test-slow`, `test-vllm` or `test-node` to some folders or files.
 TESTS :=
 # Limits `test-slow` to one part, such as 2/8.
 SHARD :=
@@ -42,7 +42,7 @@ SUDO := $(if $(filter 0,$(shell id -u)),,sudo)
 
 .DEFAULT_GOAL := help
 .PHONY: help demo trial check test test-pure test-slow test-wheel test-oldest canary programs apiserver forge gateway actionlint
-.PHONY: test-ci test-changed test-image test-release ci-rank
+.PHONY: test-ci test-changed test-image test-release
 .PHONY: test-vllm test-node test-upstream test-differential compare prometheus dynamo browser base bench manifests schemas codes docs lock sbom audit fuzz clean
 .PHONY: apt-update check-tag dist image publish
 
@@ -57,7 +57,6 @@ help:
 	@echo "make test-slow    run all long tests; takes hours; options: TESTS=FOLDER, SHARD=2/8, LONG=0"
 	@echo "make test-release run the whole long suite: test-slow, test-image, test-oldest and the canary"
 	@echo "make test-image   build the image from the Dockerfile and run a pass in it; needs root"
-	@echo "make ci-rank      measure the tests, and choose the ranked ones of tests/ci.tsv again"
 	@echo "make test-wheel   test the wheel under the newest Python; needs micromamba"
 	@echo "make test-oldest  test with the lowest supported version of each dependency"
 	@echo "make test-differential compare our rendering with the real Flux and Argo CD; option: RECORD=1"
@@ -109,7 +108,7 @@ test-pure: $(INSTALLED)
 	$(BIN)/pytest -n $(WORKERS) --dist worksteal -m "not ($(SLOW) or law)" $(addprefix tests/,$(PURE))
 
 # The workers keep every core busy, so more threads in their API servers only add switching.
-test-ci test-slow test-changed ci-rank: export GOMAXPROCS := 1
+test-ci test-slow test-changed: export GOMAXPROCS := 1
 
 test-ci: $(INSTALLED)
 	@rm -rf $(MEASUREMENTS)
@@ -139,15 +138,6 @@ test-release: programs prometheus browser base
 	$(MAKE) test-slow
 	$(MAKE) canary
 	GITOPS_ROLLOUT_LONG=0 $(MAKE) test-oldest
-
-# A test that fails is not ranked. With TESTS, the listed tests outside those folders still compete.
-ci-rank: MEASURE = $(BIN)/pytest -n $(WORKERS) --dist worksteal --measure=$(MEASUREMENTS) --reach
-ci-rank: $(INSTALLED)
-	@rm -rf $(MEASUREMENTS)
-	$(MEASURE) --fast
-	-$(MEASURE) -m "$(SLOW)" --ignore=tests/upstream $(TESTS)
-	$(if $(TESTS),$(MEASURE) --listed=tests/ci.tsv)
-	$(BIN)/python -m tests.selection rank $(MEASUREMENTS)
 
 test-wheel:
 	.ci/newest-python

@@ -98,7 +98,7 @@ def _register_selection(config: pytest.Config) -> None:
     if options.measure:
         from tests.selection.measurements import Recorder  # noqa: PLC0415  # the wheel's tests lack psutil
 
-        config.pluginmanager.register(Recorder(options.measure, options.reach))
+        config.pluginmanager.register(Recorder(options.measure))
 
 
 def _choose_temp_root(config: pytest.Config) -> None:
@@ -130,7 +130,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--listed", type=Path, help="run only the tests in this list, such as tests/ci.tsv")
     parser.addoption("--shard", help="run only one part of the tests, such as 2/8")
     parser.addoption("--measure", type=Path, help="record each test's CPU seconds in this folder")
-    parser.addoption("--reach", action="store_true", help="with --measure, record its lines and branches too")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -45,7 +45,6 @@ def normalize_name(name: str) -> str:
         "test-slow",
         "test-image",
         "test-release",
-        "ci-rank",
         "test-wheel",
         "test-oldest",
         "programs",

@@ -8,15 +8,13 @@ PATH = Path(__file__).parents[1] / "ci.tsv"
 BUDGET_SECONDS = 1500
 """CPU seconds. Two slow cores take about 17 minutes for that, and about 25 for all of CI."""
 
-RANKED = "ranked"
 REASONS = {
     "seed": "a seed that once found a fault",
     "harm": "a reproducer of a harm to clients or data",
     "fix": "a guard of another fix, or of the tests themselves",
-    "format": "a released format or name",
+    "format": "a released format",
     "journey": "a journey for a workload kind, a sync tool or a real server",
     "manual": "a page of the manual",
-    RANKED: "fills the budget, and the next ranking may replace it",
 }
 _HEADER = "cpu_seconds\treason\ttest"
 

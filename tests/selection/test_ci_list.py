@@ -11,7 +11,6 @@ from tests.project.checkout import ROOT
 from tests.selection.ci_list import (
     BUDGET_SECONDS,
     PATH,
-    RANKED,
     Entry,
     read_entries,
     sum_seconds,
@@ -19,11 +18,11 @@ from tests.selection.ci_list import (
 )
 
 ENTRIES = read_entries()
-NAMED = [entry.test for entry in ENTRIES if entry.reason != RANKED]
+NAMED = [entry.test for entry in ENTRIES]
 
 
 def test_the_list_is_within_its_budget():
-    assert sum_seconds(ENTRIES) <= BUDGET_SECONDS, f"remove some `{RANKED}` entries from tests/ci.tsv"
+    assert sum_seconds(ENTRIES) <= BUDGET_SECONDS, "remove some entries from tests/ci.tsv"
 
 
 def test_no_test_is_listed_twice():
@@ -58,7 +57,7 @@ def test_every_format_is_listed(folder):
 def test_entries_survive_writing_and_reading(tmp_path):
     entries = [
         Entry("tests/a.py::test_a[soak: 0s,  two spaces]", 1.5, "harm"),
-        Entry("tests/b.py::b", 2, RANKED),
+        Entry("tests/b.py::b", 2, "fix"),
     ]
     write_entries(reversed(entries), tmp_path / "list")
     assert read_entries(tmp_path / "list") == entries

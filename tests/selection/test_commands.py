@@ -8,27 +8,20 @@ import sys
 import pytest
 
 from tests.project.checkout import ROOT
-from tests.selection.ci_list import BUDGET_SECONDS, RANKED, Entry, read_entries, write_entries
-from tests.selection.measurements import read_measurements
+from tests.selection.ci_list import Entry, read_entries, write_entries
 
 pytestmark = pytest.mark.slow
 
 MIXED = """
-import subprocess, sys
 import pytest
-from gitops_rollout.api.documents.line_numbers import line_of
 
 def test_fast():
-    line_of(b"a: 1", 1, "a")
+    pass
 
 @pytest.mark.slow
 @pytest.mark.parametrize("case", "abcdefgh")
 def test_long(case):
-    line_of(b"a: 1", 1, "a")
-
-@pytest.mark.slow
-def test_command():
-    subprocess.run([sys.executable, "-m", "gitops_rollout", "--version"], check=True)
+    pass
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file", [])
@@ -107,7 +100,7 @@ def test_adding_lists_the_long_tests_that_pass(run, tmp_path):
 
 
 def test_adding_beyond_the_budget_fails(run, tmp_path):
-    write_entries([Entry("test_mixed.py::test_long[b]", 1e6, RANKED)], tmp_path / "list")
+    write_entries([Entry("test_mixed.py::test_long[b]", 1e6, "fix")], tmp_path / "list")
     result = run("tests.selection", "--list=list", "add", "harm", "test_mixed.py::test_long[a]")
     assert (result.returncode, "over the budget" in result.stderr) == (1, True)
 
@@ -118,21 +111,3 @@ def test_updating_changes_the_seconds_of_the_tests_that_passed(run, tmp_path):
     run("pytest", "--listed=list", "--measure=records")
     run("tests.selection", "--list=list", "update", "records")
     assert [entry.seconds == 500 for entry in read_entries(tmp_path / "list")] == [False, True]
-
-
-def test_reach_is_recorded_for_each_test_and_its_commands_and_ranked(run, tmp_path):
-    assert run("pytest", "-n2", "--measure=records", "--reach").returncode == 0
-    files = {
-        test.test.partition("::")[2]: {point.partition(":")[0] for point in test.reach}
-        for test in read_measurements(tmp_path / "records")
-    }
-    assert all("api/documents/line_numbers.py" in files[f"test_long[{case}]"] for case in "abcdefgh")
-    assert "__main__.py" in files["test_command"] - files["test_fast"]
-
-    assert run("tests.selection", "--list=list", "rank", "records").returncode == 0
-    listed = {entry.test.partition("::")[2] for entry in read_entries(tmp_path / "list")}
-    assert listed == files.keys() - {"test_fast", "test_skipped", "test_data[NOTSET]"}
-
-    write_entries([Entry("test_elsewhere.py::test_harm", BUDGET_SECONDS - 5, "harm")], tmp_path / "list")
-    assert run("tests.selection", "--list=list", "rank", "records").returncode == 0
-    assert RANKED in {entry.reason for entry in read_entries(tmp_path / "list")}
