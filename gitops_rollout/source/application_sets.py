@@ -15,6 +15,7 @@ from gitops_rollout.api.semantics.budget import Budget
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.go_template import format_value, normalize_name, render_go_template
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
 
 _PLACEHOLDER = re.compile(r"\{\{([^{}]*)\}\}")
 REMOTE_SCHEMES = ("http://", "https://", "ssh://", "git@")
@@ -91,7 +92,7 @@ class _Generation:
             raise NotGenerated(f"it has a generator {kind!r}, and only list, git and matrix are read")
         for parameters in methods[kind](mapping(generator[kind])):
             self.budget.spend_on([parameters, generator.get("selector")])
-            if selects_labels(mapping(generator.get("selector")), dict(_flatten(parameters))):
+            if PodLabels(dict(_flatten(parameters))).may_match(mapping(generator.get("selector"))):
                 yield parameters
 
     def fill(self, value: Json, parameters: Object) -> Json:
@@ -216,15 +217,3 @@ def _flatten(value: Json, prefix: str = "") -> Iterator[tuple[str, str]]:
             yield from _flatten(member, f"{prefix}{key}.")
     else:
         yield prefix[:-1], format_value(value)
-
-
-def selects_labels(selector: Object, labels: dict[str, str]) -> bool:
-    for requirement in map(mapping, sequence(selector.get("matchExpressions"))):
-        value = labels.get(text(requirement.get("key")))
-        operator = requirement.get("operator")
-        is_met = (
-            value in sequence(requirement.get("values")) if operator in ("In", "NotIn") else value is not None
-        )
-        if is_met != (operator in ("In", "Exists")):
-            return False
-    return all(labels.get(key) == value for key, value in mapping(selector.get("matchLabels")).items())

@@ -16,6 +16,7 @@ from gitops_rollout.api.json_values import Json, mapping
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.paths import Path, format_path, iter_scalars
 from gitops_rollout.api.semantics.sops import is_encrypted
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.source.items import ItemCategory, SourceItem
 
 type ReadPublished = Callable[[SourceItem], Iterable[Json]]
@@ -28,7 +29,7 @@ _REMEDY = "Write `true` or `false`, or quote the text that you want"
 
 def find_flux_differences(raw: bytes, limits: Limits) -> Iterator[tuple[int, Path, Json]]:
     """Yield the document, the path and our value of each scalar that Flux reads differently."""
-    if not _SUSPECT.search(raw):
+    if not _SUSPECT.search(to_utf8(raw)):
         return
     try:
         ours = load(raw, limits)

@@ -14,6 +14,7 @@ from itertools import pairwise
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.spelling.choices import parse_flag
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.workloads.accelerators import count_accelerators, read_accelerators
@@ -157,7 +158,7 @@ def names_server(path: str) -> bool:
 
 def shows_server(content: bytes) -> bool:
     """Return whether a manifest, a template or some values have a server's image, GPU, kind or model."""
-    written = _COMMENT.sub("", content.decode(errors="replace"))
+    written = _COMMENT.sub("", decode(content, "replace"))
     for field, name in _NAMING_FIELD.findall(written):
         if names_server(name) if field == "chart" else is_engine_image(name):
             return True
@@ -206,7 +207,7 @@ def mentions_engine(content: bytes) -> bool:
 
 def starts_engine(template: bytes) -> bool:
     """Return whether a file has containers and an engine's command, in a string or as a list of words."""
-    written = re.sub(r"\n *{{.*", "", template.decode(errors="replace"))
+    written = re.sub(r"\n *{{.*", "", decode(template, "replace"))
     words = re.sub(r"\n *- |[][,]", " ", written)
     # A template may list several programs, of which a condition chooses one.
     pairs = map(" ".join, pairwise([*words.split(), ""]))

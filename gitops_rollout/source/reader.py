@@ -16,6 +16,7 @@ from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import Pipeline, Settings
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.infra.ports import Trees
@@ -138,7 +139,7 @@ class SourceReader:
         are listed in its place.
         """
         discovered, kustomizations = self._discover(commit)
-        declares_release = memoize(lambda oid: may_declare_release(self.parser.repository.blob(oid)))
+        declares_release = memoize(lambda oid: may_declare_release(to_utf8(self.parser.repository.blob(oid))))
         releases = self._find_releases(commit, self.parser.parse_files(discovered.files))
         builds = [_describe_release(located) for located in releases.located]
         for root in kustomizations.folders_to_build()[0]:

@@ -18,6 +18,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Trees
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.parsed_source import ObjectKey
@@ -126,7 +127,9 @@ def _read_templated(owner: RetiredOwner, tree: Trees, commit: str) -> Object:
     """Without helm, a template shows only whether it still has the owner's block."""
     if (template := tree.read(commit, owner.file)) is None:
         return {}
-    annotations: Object = {SKIP_RECONCILE: "true"} if mark_template(owner.name).encode() in template else {}
+    annotations: Object = (
+        {SKIP_RECONCILE: "true"} if mark_template(owner.name).encode() in to_utf8(template) else {}
+    )
     metadata: Object = {"name": owner.name, "namespace": owner.namespace, "annotations": annotations}
     return {"kind": owner.kind, "metadata": metadata}
 

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.symlinks import REGULAR
 from gitops_rollout.workloads.registry import KINDS
@@ -27,9 +28,9 @@ def declares_workload(content: bytes) -> bool:
 def read_manifest_like(
     tree: Trees, commit: str, folder: str, max_bytes: int
 ) -> Iterator[tuple[Entry, bytes]]:
-    """Yield the visible YAML, JSON and template files below a folder, each with its content."""
+    """Yield the visible YAML, JSON and template files below a folder, each with its content in UTF-8."""
     for entry in tree.walk(commit, folder):
         is_visible = entry.path.isprintable() and "/." not in f"/{entry.path.removeprefix(folder)}"
         is_readable = entry.mode in REGULAR and (entry.size or 0) <= max_bytes
         if is_visible and is_readable and _MANIFEST_LIKE_NAME.search(entry.path):
-            yield entry, tree.blob(entry.oid)
+            yield entry, to_utf8(tree.blob(entry.oid))

@@ -4,13 +4,14 @@ import re
 
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.documents.load_errors import Unreadable
+from gitops_rollout.api.text.decoding import to_utf8
 
 _ANCHOR = re.compile(rb"[\s\[{,]&[\w-]")
 
 
 def find_alias_overflow(raw: bytes, limits: Limits) -> str:
     """Return why YAML with aliases exceeds a limit, or "". Any other fault is left to the program."""
-    if b"*" not in raw or not _ANCHOR.search(raw):
+    if b"*" not in raw or not _ANCHOR.search(to_utf8(raw)):
         return ""
     try:
         load(raw, limits)

@@ -13,10 +13,10 @@ from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.documents.load import Document, Limits, iter_strings
 from gitops_rollout.api.documents.load_errors import Unreadable, encoding_error
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.text.decoding import decode
 
 _BLANK = re.compile(r"[ \t\r\n]*")
 _SURROGATE = re.compile("[\ud800-\udfff]")
-_BOM = "\ufeff"
 
 
 def load_json(raw: bytes, limits: Limits) -> tuple[Document, ...]:
@@ -27,7 +27,7 @@ def load_json(raw: bytes, limits: Limits) -> tuple[Document, ...]:
     if len(raw) > limits.file_bytes:
         raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
     try:
-        text = raw.decode("utf-8").removeprefix(_BOM)
+        text = decode(raw)
     except UnicodeDecodeError as error:
         raise encoding_error(error) from None
     return tuple(_JsonReader(text, limits).documents())

@@ -23,6 +23,7 @@ from gitops_rollout.api.documents.load_errors import (
 )
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.settings.settings import ReadingLimits
+from gitops_rollout.api.text.decoding import decode
 
 _MAX_DEPTH = 300
 """Values are walked recursively, so no setting allows more levels than fit on Python's stack."""
@@ -127,7 +128,7 @@ def load(  # noqa: PLR0913
         raise Unreadable(0, "LIMIT", f"more bytes than {limits.describe('file_bytes')}")
     try:
         # Files that were concatenated on Windows have a BOM at the start of each part.
-        text = raw.decode("utf-8").removeprefix(_BOM).replace(f"\n{_BOM}", "\n")
+        text = decode(raw).replace(f"\n{_BOM}", "\n")
     except UnicodeDecodeError as error:
         raise encoding_error(error) from None
     reader = _YamlReader(text, limits, version_keys, allows_repeats, text_words, respells_times)

@@ -32,8 +32,8 @@ class Unreadable(Exception):
 
 
 def encoding_error(error: UnicodeDecodeError) -> Unreadable:
-    """Build the error for a file that is not UTF-8, with the offset of the first invalid byte."""
-    return Unreadable(0, "NOT_TEXT", f"not UTF-8 text (byte {error.start})")
+    """Build the error for a file that is not text, with the offset of the first invalid byte."""
+    return Unreadable(0, "NOT_TEXT", f"not {error.encoding.upper()} text (byte {error.start})")
 
 
 def syntax_error(error: Exception, text: str, document: int) -> Unreadable:

@@ -15,6 +15,7 @@ from threading import Lock
 
 from gitops_rollout.api.errors import CredentialsRefused, ForgeRefused, ForgeUnavailable, RemoteUnavailable
 from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.forge.providers.api_client import ForgeApi
 from gitops_rollout.forge.providers.github import api_url, auth_headers, repository_path, rest_prefix
 
@@ -112,7 +113,7 @@ class _AppJwt:
         try:
             # PyJWT 2.16 deprecates a raw key, and all supported versions take a JWK.
             rs256 = jwt.get_algorithm_by_name("RS256")
-            key = rs256.to_jwk(rs256.prepare_key(Path(self.app.key_file).read_bytes()), as_dict=True)
+            key = rs256.to_jwk(rs256.prepare_key(to_utf8(Path(self.app.key_file).read_bytes())), as_dict=True)
             return jwt.encode(claims, jwt.PyJWK(key, "RS256"), algorithm="RS256")
         except OSError, ValueError, AttributeError, jwt.PyJWTError:  # a public key cannot sign
             raise CredentialsRefused(f"{self.app.key_file} holds no private key of an App (PEM)") from None

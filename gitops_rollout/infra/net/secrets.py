@@ -6,13 +6,13 @@ environment of the git commands that contact a server, which only the same user 
 arguments, configuration, URLs or messages.
 """
 
-import codecs
 import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
 from gitops_rollout.api.errors import BadSettings, CredentialsRefused
+from gitops_rollout.api.text.decoding import decode
 
 _ASKPASS = r"""#!/bin/sh
 # git asks "Username for 'https://host': " and "Password for 'https://user@host': ".
@@ -78,10 +78,7 @@ class SecretReader:
         try:
             if self.file is None:
                 return os.environ[self.variable or ""]
-            raw = self.file.read_bytes()
-            # Windows tools write a byte-order mark, or UTF-16.
-            is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-            return raw.decode("utf-16" if is_utf16 else "utf-8-sig")
+            return decode(self.file.read_bytes())
         except UnicodeDecodeError:
             raise UnusableSecret(self, "cannot be read as UTF-8 or UTF-16") from None
         except OSError, KeyError:

@@ -11,6 +11,7 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.preview.diff.locations import Location
 from gitops_rollout.preview.diff.read_side import SideReader
 from gitops_rollout.preview.diff.workloads import Side
@@ -79,7 +80,7 @@ def _unpack_if_chart(path: str, content: bytes) -> list[bytes]:
     if path.endswith(".tgz"):
         with suppress(NotRendered):
             return [file for _, file in iter_files(unpack(content, path, Budget(), 0))]
-    return [content]
+    return [to_utf8(content)]
 
 
 def _find_policy_holders(

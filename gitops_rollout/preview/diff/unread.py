@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Iterator
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Entry
 from gitops_rollout.preview.diff.locations import Location
 from gitops_rollout.source.file_discovery import is_within
@@ -63,7 +64,7 @@ def _looks_like_manifest(location: Location, entry: Entry, max_bytes: int) -> bo
         entry.mode in REGULAR
         and (entry.size or 0) <= max_bytes
         and _MANIFEST_LIKE_NAME.search(posixpath.basename(entry.path)) is not None
-        and _API_VERSION.search(location.tree.blob(entry.oid)) is not None
+        and _API_VERSION.search(to_utf8(location.tree.blob(entry.oid))) is not None
     )
 
 

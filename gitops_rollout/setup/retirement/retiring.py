@@ -33,7 +33,7 @@ from gitops_rollout.setup.retirement.chart_templates import ChartTemplates
 from gitops_rollout.setup.retirement.declarations import Declarations
 from gitops_rollout.setup.retirement.file_edits import FileEdits
 from gitops_rollout.setup.retirement.stopping import NotRetired
-from gitops_rollout.source.application_sets import NotGenerated, generate_applications, selects_labels
+from gitops_rollout.source.application_sets import NotGenerated, generate_applications
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.passthrough.reference_index import key_of
@@ -49,6 +49,7 @@ from gitops_rollout.source.retired_owners import (
 from gitops_rollout.source.survey.builds import Builder, Built, is_file_included
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.sync_overlays import title_of
+from gitops_rollout.workloads.observation.pod_labels import PodLabels
 
 
 @dataclass(slots=True)
@@ -460,4 +461,6 @@ def _find_step(application_set: Object, application: Object) -> int:
     """Return the number of the first step that selects an Application, or 0."""
     labels = {name: str(value) for name, value in mapping(at(application, "metadata", "labels")).items()}
     steps = sequence(at(application_set, "spec", "strategy", "rollingSync", "steps"))
-    return next((number for number, step in enumerate(steps, 1) if selects_labels(mapping(step), labels)), 0)
+    return next(
+        (number for number, step in enumerate(steps, 1) if PodLabels(labels).may_match(mapping(step))), 0
+    )

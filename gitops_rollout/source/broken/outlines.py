@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, POLICY_ANNOTATION
 from gitops_rollout.api.spelling.choices import parse_flag
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.source.classify.misspelt_kinds import find_intended_kind, is_similar
 
 ROLLOUT = "RevisionRollout"
@@ -26,6 +27,7 @@ _TELLING_KEYS = {
 }
 """The keys that reveal each of our kinds if `kind` does not. The first match counts."""
 _SEPARATOR = re.compile(r"^---(?=\s|$)", re.MULTILINE)
+_ILLEGIBLE = re.compile(r"[^\x01-\x7f]+")
 _COMMENT = re.compile(r"(?<!\S)#.*")
 _VALUE = r"""["']?[ \t]*:[ \t]*((?:\{\{|[^\n,}]){0,300})"""
 _WORD = re.compile(r"[\w./-]+")
@@ -48,16 +50,16 @@ class Outline(NamedTuple):
     suspends: bool = False
 
 
-def decode_leniently(raw: bytes) -> str:
-    """Return the ASCII text of a file without its comments. This also reads UTF-16."""
-    content = raw.replace(b"\0", b"").decode("ascii", "ignore")
+def extract_ascii(raw: bytes) -> str:
+    """Return the legible ASCII text of a damaged file, without its comments."""
+    content = _ILLEGIBLE.sub("", decode(raw, "replace"))
     return _COMMENT.sub("", content.replace("\r", "\n"))
 
 
 def find_outlines(raw: bytes) -> tuple[Outline, ...]:
     """Return an outline for each object that a file or document may define."""
     outlines = []
-    for document in dict.fromkeys(_SEPARATOR.split(decode_leniently(raw))):
+    for document in dict.fromkeys(_SEPARATOR.split(extract_ascii(raw))):
         kinds = list(_find_kinds(document))
         # All other kinds share one search, because a large List has many.
         outline_as = cache(partial(_outline, document=document, is_alone=len(kinds) == 1))

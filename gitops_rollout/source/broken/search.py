@@ -13,13 +13,14 @@ from functools import cached_property
 
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Entry
 from gitops_rollout.source.broken.outlines import (
     FREEZE,
     RELEASE,
     ROLLOUT,
     Outline,
-    decode_leniently,
+    extract_ascii,
     find_outlines,
     find_values,
     find_words,
@@ -139,7 +140,7 @@ class SuspectSearch:
                 outlines = [_move(outline, namespaces) for outline in self._read_outlines(entry)]
                 yield from self._expand(outlines, path)
                 continue
-            content = decode_leniently(self._read(entry))
+            content = extract_ascii(self._read(entry))
             if namespaces is None and re.search(r"\bnamespace\b(?![.-])", content):
                 namespaces = tuple(keep_if_legible(find_values("namespace", content, top_level=True)))
             for listed in self._list_inputs(path, content):
@@ -176,7 +177,7 @@ class SuspectSearch:
     def _read_release_inputs(self, paths: list[str]) -> Iterator[bytes]:
         for path in paths:  # the list grows by the local dependencies of each chart
             chart_file = posixpath.join(path, "Chart.yaml")
-            chart = decode_leniently(self._read(self._find(chart_file)))
+            chart = extract_ascii(self._read(self._find(chart_file)))
             dependencies = _resolve_all(chart_file, re.findall(r"file://([\w./-]+)", chart))
             paths.extend(sorted(set(dependencies).difference(paths)))
             for file in [entry.path for entry in self._walk(path)] if chart else [path]:
@@ -200,7 +201,7 @@ class SuspectSearch:
     def _read(self, entry: Entry | None) -> bytes:
         if entry is None or (entry.size or self._sizes.get(entry.oid, 0)) > _MAX_BYTES:
             return b""
-        return self.parser.repository.blob(entry.oid)
+        return to_utf8(self.parser.repository.blob(entry.oid))
 
     def _read_outlines(self, entry: Entry | None) -> list[Outline]:
         if entry is None:
@@ -215,7 +216,7 @@ class SuspectSearch:
 
 def _may_be_anything(raw: bytes) -> bool:
     """Return whether a file without a legible kind is garbled, or is the remains of a manifest."""
-    content = decode_leniently(raw)
+    content = extract_ascii(raw)
     if any(version[:1].isalpha() for version in find_values("apiVersion", content, top_level=True)):
         return False  # our own version would have given it an outline
     return not _KEY.search(content) or bool(find_values("apiVersion|kind|spec|soak", content, top_level=True))

@@ -22,6 +22,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.source.cached_parser import CachedParser, ParsedWithContent
 from gitops_rollout.source.classify.classification import classify_document
 from gitops_rollout.source.helm.archives import Budget, Chart
@@ -369,7 +370,7 @@ class Releases:
         files += [*release.given_values, *read_values_files(release.tool.values, chart)]
         for path, raw in files:
             self._parse_values(path, raw)
-        return [*(raw for _, raw in files), emit(release.spec.values).encode()]
+        return [*(to_utf8(raw) for _, raw in files), emit(release.spec.values).encode()]
 
     def _parse_values(self, path: str, raw: bytes) -> Object:
         try:

@@ -16,6 +16,7 @@ from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, at, mapping, sequence, text
 from gitops_rollout.api.policy.chart_release_schema import Hooks
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.api.text.masking import MASK, mask_text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.source.helm import probes
@@ -259,7 +260,7 @@ def _refers_outside(schema: bytes) -> bool:
         references.extend(value for key, value in pairs if key in keywords and isinstance(value, str))
 
     try:
-        json.JSONDecoder(object_pairs_hook=collect).raw_decode(schema.decode("utf-8-sig", "replace").lstrip())
+        json.JSONDecoder(object_pairs_hook=collect).raw_decode(decode(schema, "replace").lstrip())
     except RecursionError:
         return True
     except ValueError:

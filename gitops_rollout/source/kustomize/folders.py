@@ -18,6 +18,7 @@ from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.documents.load import Document, Limits, iter_strings, load
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.infra.ports import Entry, Trees
 from gitops_rollout.source.file_discovery import is_within
@@ -159,7 +160,7 @@ class Kustomizations:
         """Return whether a build may change the name of any object."""
         contents = chain(
             (dump_values(parsed.value) for parsed in folder.kustomizations.values()),
-            (self.repository.blob(oid) for oid in {file.oid for file in folder.files.values()}),
+            (to_utf8(self.repository.blob(oid)) for oid in {file.oid for file in folder.files.values()}),
         )
         return folder.has_renaming_fields or any(map(_RENAMING_PATCH.search, contents))
 
@@ -246,8 +247,12 @@ class Kustomizations:
     def _read_files(self, folder: KustomizeFolder) -> dict[str, bytes]:
         contents = {}
         size = 0
+        listed = folder.kustomizations.values()
+        manifests = {path for parsed in listed for path in parsed.manifest_paths}
+        manifests -= {path for parsed in listed for path in set(parsed.file_paths) - parsed.manifest_paths}
         for path, file in folder.files.items():
-            contents[path] = self.repository.blob(file.oid) if file.checked is None else file.checked
+            raw = self.repository.blob(file.oid) if file.checked is None else file.checked
+            contents[path] = to_utf8(raw) if path in manifests else raw
             size += len(contents[path])
             if size > _MAX_INPUT_BYTES:
                 raise NotBuilt("LIMIT", f"a build reads at most {_MAX_INPUT_BYTES} bytes")
@@ -267,7 +272,7 @@ class Kustomizations:
         """Return the folders whose names occur in an unparsable file. They may be bases."""
         if entry.mode not in REGULAR or (entry.size or 0) > self.limits.file_bytes:
             return set(self.entries)
-        words = set(re.split(rb"[^-.\w]+", self.repository.blob(entry.oid)))
+        words = set(re.split(rb"[^-.\w]+", to_utf8(self.repository.blob(entry.oid))))
         return {folder for folder in self.entries if folder.rpartition("/")[2].encode() in words}
 
     def _suspected_base_problems(self) -> list[Problem]:

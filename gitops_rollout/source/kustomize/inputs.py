@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from gitops_rollout import __version__
 from gitops_rollout.api.documents.load import Limits
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.infra.ports import SUBMODULE, Entry, Trees
 from gitops_rollout.source.classify.classification import CACHE_FORMAT
@@ -119,7 +120,7 @@ class InputFinder:
             return Kustomization(
                 folder, value, tuple(resources), None, tuple(files), tuple(plugins), tuple(commented)
             )
-        raw = self._repository.blob(file.oid)
+        raw = to_utf8(self._repository.blob(file.oid))
         parsed = read_kustomization(raw, folder, self._limits)
         # A generator's literals or an inline patch may hold the values of a Secret.
         if parsed.refusal is None and b"secret" not in raw.lower():

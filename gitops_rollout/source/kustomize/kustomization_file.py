@@ -20,6 +20,7 @@ from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.json_values import Json, Object, mapping, text
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import decode
 
 # Field names are case-folded, because kustomize accepts any case.
 _RESOURCE_FIELDS = ("resources", "bases", "components")
@@ -76,6 +77,12 @@ class Kustomization:
         return self.value.get("kind") == "Component"
 
     @property
+    def manifest_paths(self) -> set[str]:
+        """The files that kustomize parses, as opposed to those whose bytes a generator may copy."""
+        parsed = (each for each in _file_references(self.value) if "generator" not in each[0].casefold())
+        return {*self.resource_paths, *_resolve_all(self.folder, parsed)}
+
+    @property
     def fields(self) -> frozenset[str]:
         """The case-folded names of its fields that are not empty."""
         return frozenset(name.casefold() for name, member in self.value.items() if member)
@@ -109,7 +116,7 @@ def read_kustomization(raw: bytes, folder: str, limits: Limits) -> Kustomization
         _refuse_remote(folder, [*resources, *plugin_files, *files])
     except NotBuilt as error:
         refusal = error.problem
-    commented = [("", name) for name in _find_commented_entries(raw.decode(errors="replace"))]
+    commented = [("", name) for name in _find_commented_entries(decode(raw, "replace"))]
     return Kustomization(
         folder,
         value,

@@ -13,6 +13,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.settings.settings import Pipeline
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.file_discovery import KUSTOMIZATIONS, is_manifest, is_within, parent_folder
 from gitops_rollout.source.flux_scalars import find_flux_differences
@@ -108,7 +109,7 @@ class Builder:
         )
 
     def read_text(self, path: str) -> str:
-        return (self.files.base.read(self.files.commit, path) or b"").decode(errors="replace")
+        return decode(self.files.base.read(self.files.commit, path) or b"", "replace")
 
     def split(self, path: str) -> Iterator[tuple[str, Object]]:
         """Yield the text and the value of each document of a file. An unreadable one has an empty value."""

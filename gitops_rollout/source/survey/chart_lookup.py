@@ -10,6 +10,7 @@ from gitops_rollout.api.documents.load import Limits, iter_strings
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.settings.settings import ChartRepository
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.source.helm.release import RemoteChart, resolve_path
 from gitops_rollout.source.model_servers import mentions_engine, name_command, name_image
 from gitops_rollout.source.passthrough.reference_index import key_of
@@ -138,9 +139,7 @@ def chart_serves_model(builder: Builder, chart: str) -> bool:
     prefix = posixpath.join(chart, "")
     contents = [content for path, content in builder.contents.items() if path.startswith(prefix)]
     values = [load_document(builder, f"{chart}/values.yaml")]
-    values += [
-        raw.decode(errors="replace") for raw in contents if b"containers:" in raw and mentions_engine(raw)
-    ]
+    values += [decode(raw, "replace") for raw in contents if b"containers:" in raw and mentions_engine(raw)]
     is_named = any(ChartUse(name, values).serves_model for name in (*names, ""))
     return is_named or any(map(seems_workload, contents))
 

@@ -13,6 +13,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.infra.cache.content_cache import Cache, MemoryCache
 from gitops_rollout.infra.ports import FOLDER, Entry, Trees
@@ -250,7 +251,9 @@ class Survey:
             item.problems[0] for item in items if item.category is ItemCategory.UNKNOWN and item.problems
         ]
         tree, commit = self.files.tree, self.files.commit
-        suspects = [problem for problem in failures if seems_workload(tree.read(commit, problem.file) or b"")]
+        suspects = [
+            problem for problem in failures if seems_workload(to_utf8(tree.read(commit, problem.file) or b""))
+        ]
         # The content of a failed build is unknown, so look for workloads in its inputs.
         inputs = self._kustomizations.included_by(folder) if folder in self._unbuilt else ()
         is_broken = not workloads and (

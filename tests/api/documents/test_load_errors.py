@@ -50,7 +50,8 @@ def refusal(text: str | bytes, limits: Limits | None = None) -> Problem:
         ("a: {{ .Values.x }}\n", "TEMPLATED", "line 1: "),
         ("{{- if .x }}\na: 1\n{{- end }}\n", "TEMPLATED", "line 1: "),
         (b"a: \xff\n", "NOT_TEXT", "not UTF-8 text (byte 3)"),
-        ("a: 1".encode("utf-16"), "NOT_TEXT", "not UTF-8 text"),
+        ("a: 1".encode("utf-16")[:-1], "NOT_TEXT", "not UTF-16-LE text"),
+        ("a: 1".encode("utf-16-le"), "NOT_TEXT", "control character at byte 1"),
         ("a: é\x07\n", "NOT_TEXT", "control character at byte 5"),
     ],
 )

@@ -12,6 +12,7 @@ from pydantic import TypeAdapter
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.probe import ProbeRequest
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.checks.probe.grading import Grade
 from gitops_rollout.checks.probe.replies import parse_json
 from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
@@ -89,8 +90,7 @@ def _read(file: Path) -> str:
     if file.exists() and not (file.is_file() or file.is_dir() or file.is_fifo()):
         return "-"
     with file.open("rb") as stream:
-        raw = stream.read(_MAX_BYTES)
-    return raw.decode(json.detect_encoding(raw), errors="replace")
+        return decode(stream.read(_MAX_BYTES), "replace")
 
 
 def _check_values(answers: StableAnswers) -> None:

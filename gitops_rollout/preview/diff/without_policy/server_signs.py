@@ -15,6 +15,7 @@ from gitops_rollout.api.documents.load import Limits
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, at, sequence, text
 from gitops_rollout.api.semantics.paths import find_fields
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.preview.diff.without_policy.inventory import Inventory
 from gitops_rollout.preview.diff.without_policy.release_values import list_files, read_release
 from gitops_rollout.source.file_discovery import parent_folder
@@ -93,7 +94,7 @@ def reader_may_serve(side: Inventory, title: str) -> bool:
     if any(spec_may_serve(title, spec) for (_, other), spec in side.unfollowed.items() if other == title):
         return True
     patterns = [end for end, other in side.unbuilt_inputs.items() if other == title]
-    patterns += _HELMFILE_CHART.findall(builder.contents.get(title, b"").decode(errors="replace"))
+    patterns += _HELMFILE_CHART.findall(decode(builder.contents.get(title, b""), "replace"))
     paths = (path for path in builder.contents if any(matches_end(path, end) for end in patterns))
     return files_may_serve(builder, chain((title, builder.kustomization_file(title)), paths))
 

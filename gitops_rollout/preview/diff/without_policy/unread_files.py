@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.infra.ports import Entry
 from gitops_rollout.preview.diff.locations import Location
 from gitops_rollout.preview.diff.without_policy import server_signs
@@ -32,7 +33,7 @@ def report_unread_file(
     """`entry` is the file's last version, which is in `location`."""
     path = entry.path
     is_template = entry.mode in REGULAR and _TEMPLATE_NAME.search(path)
-    content = location.tree.blob(entry.oid) if is_template else b""
+    content = to_utf8(location.tree.blob(entry.oid)) if is_template else b""
     if sample_rank(path):
         if is_manifest(entry) and b"apiVersion" in content and shows_server(content):
             findings.add_skipped(path, "is taken for an example; to compare it, name its folder in --path")

@@ -17,6 +17,7 @@ from gitops_rollout.api.semantics.budget import Budget
 from gitops_rollout.api.semantics.paths import find_fields
 from gitops_rollout.api.semantics.sops import is_encrypted
 from gitops_rollout.api.spelling.choices import match_choice
+from gitops_rollout.api.text.decoding import to_utf8
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.infra.ports import Entry
 from gitops_rollout.source.application_sets import NotGenerated, generate_applications, is_other_repository
@@ -260,7 +261,7 @@ class Lookup:
         return index
 
     def _list_flux_sources(self, entry: Entry) -> Iterator[tuple[str, str]]:
-        for raw in re.split(rb"(?m)^---(?=\s)", self.files.repository.blob(entry.oid)):
+        for raw in re.split(rb"(?m)^---(?=\s)", to_utf8(self.files.repository.blob(entry.oid))):
             if f"{_SOURCE_GROUP}/v".encode() in raw:
                 yield _identify(load_single_or_none(raw, self.parser.limits))
             if b"patches" in raw and b"Repository" in raw:

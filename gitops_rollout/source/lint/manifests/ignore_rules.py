@@ -7,6 +7,8 @@ import re
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
+from jsonpointer import unescape
+
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text
 
 REPLICAS_PATH = ("spec", "replicas")
@@ -46,7 +48,7 @@ def _selects(target: Json, manifest: Object) -> bool:
 
 
 def _parse_pointer(pointer: str) -> tuple[str, ...]:
-    return tuple(step.replace("~1", "/").replace("~0", "~") for step in pointer.split("/") if step)
+    return tuple(unescape(step) for step in pointer.split("/") if step)
 
 
 def _parse_jq(expression: str) -> tuple[str, ...]:

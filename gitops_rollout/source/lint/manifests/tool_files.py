@@ -11,6 +11,7 @@ from fnmatch import translate
 from pathlib import PurePosixPath
 
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.infra.ports import Trees
 
 _ARGO_OVERRIDES = re.compile(r"(^|/)\.argocd-source(-[^/]+)?\.yaml$")
@@ -42,7 +43,7 @@ def check_tool_files(
             ignore_files.add(file)
     for file in sorted(ignore_files):
         content = repository.read(commit, file) or b""
-        ignored = _find_ignored(content.decode(errors="replace"), file.removesuffix(_SOURCE_IGNORE), read)
+        ignored = _find_ignored(decode(content, "replace"), file.removesuffix(_SOURCE_IGNORE), read)
         if ignored:
             yield Problem(file=file, code="OVERRIDE_IGNORED", message=_NOT_IGNORED.format(ignored))
 
