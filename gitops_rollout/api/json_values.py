@@ -4,6 +4,7 @@ Manifests are handled as plain dicts and lists. The accessors return an empty va
 callers can read nested fields without checking each level.
 """
 
+import json
 from collections.abc import Sequence
 
 from pydantic import JsonValue
@@ -55,3 +56,33 @@ def with_at(value: Json, path: Sequence[str | int], new: Json) -> Object:
         return items
 
     return mapping(put(value, *path))
+
+
+def name_of(value: Json) -> str:
+    return text(at(value, "metadata", "name"))
+
+
+def namespace_of(value: Json) -> str:
+    return text(at(value, "metadata", "namespace"))
+
+
+def namespaced_name(value: Json) -> tuple[str, str]:
+    return namespace_of(value), name_of(value)
+
+
+def kind_and_name(value: Json) -> str:
+    """Return a manifest's name as in `Service/chat`."""
+    return f"{text(at(value, 'kind'))}/{name_of(value)}"
+
+
+def labels_of(value: Json) -> Object:
+    return mapping(at(value, "metadata", "labels"))
+
+
+def parse_json(raw: bytes | str) -> Json:
+    """Parse a response; None if it is not JSON."""
+    try:
+        value: Json = json.loads(raw)
+    except ValueError, RecursionError:
+        return None
+    return value

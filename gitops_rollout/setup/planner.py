@@ -6,7 +6,7 @@ from functools import cache
 from os.path import expanduser
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.schema import read_settings
@@ -28,7 +28,7 @@ from gitops_rollout.setup.policies import (
 )
 from gitops_rollout.setup.proposal import canary, layout
 from gitops_rollout.setup.proposal.capacity import avoid_conflicts, fit_capacity
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.home import describe_home, place_of
 from gitops_rollout.setup.proposal.order import order_production
 from gitops_rollout.setup.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal

@@ -32,13 +32,13 @@ from aiohttp import (
 )
 from yarl import URL
 
-from gitops_rollout.api.json_values import at
+from gitops_rollout.api.json_values import at, parse_json
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.checks.probe.conversation import Call, Stopped
 from gitops_rollout.checks.probe.engines import Guard
 from gitops_rollout.checks.probe.judge import MIN_KEY_LENGTH
 from gitops_rollout.checks.probe.rate_limit import RateLimited, choose_pause, parse_retry_after
-from gitops_rollout.checks.probe.replies import Ending, Pair, Reply, excerpt, parse_json, parse_reply
+from gitops_rollout.checks.probe.replies import Ending, Pair, Reply, excerpt, parse_reply
 from gitops_rollout.checks.probe.targets import Target
 from gitops_rollout.infra.net.connector import OneShotConnector
 from gitops_rollout.infra.net.pod_proxy import PodProxy

@@ -13,11 +13,11 @@ import re
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_json, sequence, text
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.checks.probe.conversation import Call
-from gitops_rollout.checks.probe.replies import Ending, Reply, Withheld, parse_json
+from gitops_rollout.checks.probe.replies import Ending, Reply, Withheld
 from gitops_rollout.planner.state.stable_answers import ModelReport, fingerprint
 
 Fetch = Callable[[Call], Awaitable[Reply]]

@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from enum import StrEnum
 from typing import NamedTuple
 
-from gitops_rollout.api.json_values import Json, Object, text
+from gitops_rollout.api.json_values import Json, Object, parse_json, text
 from gitops_rollout.api.policy.probe import AnswerChange, Api, ProbeRequest
 from gitops_rollout.checks.probe.grading import Grade, find_garbage, grade_answer
 from gitops_rollout.checks.probe.markup import find_tokens, has_reasoning
 from gitops_rollout.checks.probe.questions import QUESTIONS, Question
-from gitops_rollout.checks.probe.replies import Ending, Reply, parse_json
+from gitops_rollout.checks.probe.replies import Ending, Reply
 
 
 class Mark(StrEnum):

@@ -1,13 +1,12 @@
 """Interpret an engine's response to a request of the probe. Everything in a response is untrusted."""
 
-import json
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import NamedTuple
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_json, sequence, text
 from gitops_rollout.api.policy.probe import Api, Expectation
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.checks.probe.dialect import find_refused_field
@@ -262,11 +261,3 @@ def quote(generated: str, length: int = 80) -> str:
 def _error_message(document: Json) -> str:
     places = (("error", "message"), ("error",), ("message",), ("detail",))
     return excerpt(next(filter(None, (text(at(document, *place)) for place in places)), ""))
-
-
-def parse_json(raw: str) -> Json:
-    try:
-        value: Json = json.loads(raw)
-    except ValueError, RecursionError:
-        return None
-    return value

@@ -20,7 +20,7 @@ from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError, Servic
 from pydantic import TypeAdapter
 
 from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_json, sequence, text
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.settings.settings import ClusterSettings
 from gitops_rollout.api.text.masking import mask_text
@@ -175,26 +175,17 @@ class KubernetesCluster:
             return None
         except ServiceUnavailableError as error:
             # A frontend that is not ready explains itself with 503. The API server's own 503 is a Status.
-            report = _parse_json(error.body or b"")
+            report = parse_json(error.body or b"")
             if isinstance(report, dict) and report.get("kind") != "Status":
                 return report
             raise
         raw = response.read(MAX_POD_RESPONSE_BYTES + 1)
         if len(raw) > MAX_POD_RESPONSE_BYTES:
             raise ValueError("too long")
-        return _parse_json(raw)
+        return parse_json(raw)
 
     def close(self) -> None:
         self._server.close()
-
-
-def _parse_json(raw: bytes | str) -> Json:
-    """Parse a response; None if it is not JSON, such as the plain `ok` of a health check."""
-    try:
-        value: Json = json.loads(raw)
-    except ValueError, RecursionError:
-        return None
-    return value
 
 
 def _choose_trim(kind: str, *, is_whole_cluster: bool) -> Callable[[Object], Object]:

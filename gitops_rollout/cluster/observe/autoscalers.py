@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, kind_and_name, mapping, sequence, text
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
 from gitops_rollout.cluster.observe.optional_reads import or_empty
@@ -121,7 +121,7 @@ class _Evaluator:
         if isinstance(self.autoscalers, Unreadable):
             yield LIVE, self.autoscalers.finding
             return
-        for name in map(_display_name, filter(self._is_pin, self.autoscalers)):
+        for name in map(kind_and_name, filter(self._is_pin, self.autoscalers)):
             if name not in pin_items(self.state):
                 yield LIVE, Finding(Answer.NO, f"{name} has left the output, but no sync has pruned it yet")
         for component in self.state.autoscaling.components:
@@ -130,13 +130,13 @@ class _Evaluator:
     def _why_misplaced(self, component: str) -> Iterator[str]:
         """Yield the reasons why a component is not scaled by one autoscaler, at the right object."""
         scalers = list(self._scalers_of(component))
-        names = sorted({_display_name(autoscaler) for autoscaler, _ in scalers})
+        names = sorted({kind_and_name(autoscaler) for autoscaler, _ in scalers})
         waits_for_user = self.state.offered is not None  # an abort does not
         if len(names) > 1 and waits_for_user:
             yield f"{' and '.join(names)} would scale the same object: keep only one of them"
         wanted = scale_target_name(self._scaled_object(component), component)
         for autoscaler, target in scalers:
-            name = _display_name(autoscaler)
+            name = kind_and_name(autoscaler)
             if at(autoscaler, "metadata", "annotations", SOURCE_SPEC) is None:
                 if waits_for_user:
                     yield _NOT_FROM_OUTPUT.format(name)
@@ -220,7 +220,3 @@ def _is_owned(autoscaler: Object, *kinds: str) -> bool:
     return any(
         at(owner, "kind") in kinds for owner in sequence(at(autoscaler, "metadata", "ownerReferences"))
     )
-
-
-def _display_name(autoscaler: Object) -> str:
-    return f"{text(autoscaler.get('kind'))}/{text(at(autoscaler, 'metadata', 'name'))}"

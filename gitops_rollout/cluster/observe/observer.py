@@ -18,7 +18,7 @@ from typing import Literal
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.errors import ClusterUnavailable, NotPermitted, NotReadable, NotServed
 from gitops_rollout.api.failures import Component, Failure
-from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, namespaced_name, text
 from gitops_rollout.api.policy.strategy import Strategy, uses_component_partitions
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.settings import OutputSettings
@@ -338,13 +338,13 @@ class ClusterObserver:
             return response
         finally:
             if self._log is not None:
-                read = Read("probe", "v1", "Pod", *_namespaced_name(pod), port=port, path=path)
+                read = Read("probe", "v1", "Pod", *namespaced_name(pod), port=port, path=path)
                 self._log.append((read, version))
 
     def highest_change_number(self, published: PublishedState) -> int:
         """Return the highest change number on the live versions of the published objects."""
         numbers = (
-            self._change_numbers(manifest).get(_namespaced_name(manifest), 0)
+            self._change_numbers(manifest).get(namespaced_name(manifest), 0)
             for manifest in workload_objects(published.file.files)
         )
         return max(numbers, default=0)
@@ -359,7 +359,7 @@ class ClusterObserver:
         if kind not in self._change_numbers_by_kind:
             objects = or_empty(self._list(*kind, "", {}))
             self._change_numbers_by_kind[kind] = {
-                _namespaced_name(live): change_number_of(live) or 0 for live in objects
+                namespaced_name(live): change_number_of(live) or 0 for live in objects
             }
         return self._change_numbers_by_kind[kind]
 
@@ -411,7 +411,7 @@ class ClusterObserver:
             listed = self._request_list(read.api_version, read.kind, read.namespace, {})
             index: dict[str, list[Object]] = {}
             for live in or_empty(listed):
-                _, name = _namespaced_name(live)
+                _, name = namespaced_name(live)
                 index[name] = [live]
                 if (stem := workload_stem(name)) is not None:
                     index.setdefault(f"*{stem}", []).append(live)
@@ -425,7 +425,7 @@ class ClusterObserver:
 
     def live(self, published: Object) -> Live:
         """Get the live counterpart of a published object."""
-        namespace, name = _namespaced_name(published)
+        namespace, name = namespaced_name(published)
         return self._get(text(published.get("apiVersion")), text(published.get("kind")), namespace, name)
 
     @property
@@ -652,10 +652,6 @@ class ClusterObserver:
 
 def _with_labels(pods: Iterable[Object], labels: Set[tuple[str, str]]) -> tuple[Object, ...]:
     return tuple(pod for pod in pods if labels <= mapping(at(pod, "metadata", "labels")).items())
-
-
-def _namespaced_name(value: Object) -> NamespacedName:
-    return text(at(value, "metadata", "namespace")), text(at(value, "metadata", "name"))
 
 
 def workload_objects(files: Mapping[str, bytes]) -> Iterator[Object]:

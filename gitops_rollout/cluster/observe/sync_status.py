@@ -8,7 +8,7 @@ spellings and changes by mutating webhooks do not count as edits (see `find_drif
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from gitops_rollout.api.json_values import Json, Object, at, text
+from gitops_rollout.api.json_values import Json, Object, at, kind_and_name
 from gitops_rollout.cluster.argocd_tracking import tracking_application, untrack_command
 from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.fields.managers import format_path, managers_of, value_at
@@ -61,7 +61,7 @@ def is_unapplied(published: Object, live: Live) -> bool:
 
 def compare_with_live(published: Object, live: Object | None) -> SyncStatus:
     """Compare a published object with the live one. `live` is None if it does not exist."""
-    name = _display_name(published)
+    name = kind_and_name(published)
     if live is None:
         return _not_synced("WaitingForSync", f"{name} is not in the cluster")
     if at(live, "metadata", "deletionTimestamp") is not None:
@@ -79,7 +79,7 @@ def unpruned_statuses(unpruned: Listed) -> Iterator[SyncStatus]:
         yield unknown_sync_status(unpruned.why, is_forbidden=unpruned.is_forbidden)
         return
     for live in unpruned:
-        message = f"{_display_name(live)} has left the output, but no sync has pruned it yet"
+        message = f"{kind_and_name(live)} has left the output, but no sync has pruned it yet"
         yield _not_synced("NotRemoved", message)
 
 
@@ -144,10 +144,6 @@ def _check_generation(name: str, live: Object) -> SyncStatus:
 
 def _not_synced(reason: str, message: str) -> SyncStatus:
     return SyncStatus(Answer.NO, reason, message)
-
-
-def _display_name(value: Object) -> str:
-    return f"{text(value.get('kind'))}/{text(at(value, 'metadata', 'name'))}"
 
 
 def _format_value(value: Json) -> str:

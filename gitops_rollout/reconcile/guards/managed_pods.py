@@ -5,13 +5,13 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property, partial
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, name_of, namespace_of, text
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.room.causes import CauseFinder
-from gitops_rollout.cluster.observe.room.nodes import is_active, name_of, namespace_of, node_of
+from gitops_rollout.cluster.observe.room.nodes import is_active, node_of
 from gitops_rollout.cluster.observe.room.replacement import (
     Replicas,
     group_replicas,

@@ -4,13 +4,23 @@ from collections.abc import Iterator, Sequence
 
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.documents.single_document import load_single_or_none
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import (
+    Json,
+    Object,
+    at,
+    mapping,
+    name_of,
+    namespace_of,
+    sequence,
+    text,
+    with_at,
+)
 from gitops_rollout.api.semantics.flux_variables import OPEN_VARIABLES
 from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.sync_tools.syncers import HELM_RELEASE, Syncer, SyncTools, tool_object
 from gitops_rollout.output.render.flux import PART_LABEL
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from gitops_rollout import __version__
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Object, at, mapping, namespace_of, sequence, text, with_at
 from gitops_rollout.api.settings.schema import read_settings
 from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
 from gitops_rollout.api.text.wording import first_few
@@ -38,7 +38,7 @@ from gitops_rollout.setup.deploy.source_objects import (
 )
 from gitops_rollout.setup.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.setup.live_metrics import is_service_address
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.home import HomeChoice, list_places, place_of
 from gitops_rollout.setup.proposal.settings import Notes
 from gitops_rollout.source.parsed_source import Source

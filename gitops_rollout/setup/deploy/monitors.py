@@ -11,14 +11,14 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, namespace_of, sequence, text
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, ROLE_LABEL
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy import shipped
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.server_ports import find_port
 from gitops_rollout.setup.proposal.settings import Notes
 from gitops_rollout.workloads.modelserving.observation.pod_labels import LABEL_DOMAIN, find_server_container

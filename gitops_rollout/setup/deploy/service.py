@@ -5,13 +5,13 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.documents.emit import emit
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, namespace_of, sequence
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy import shipped
 from gitops_rollout.setup.deploy.monitors import build_monitor, fit_monitor
 from gitops_rollout.setup.deploy.pod_settings import PodSettings, list_urls
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.settings import Notes
 
 NAMESPACE = "gitops-rollout"

@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.documents.load import load_published
-from gitops_rollout.api.json_values import Object, mapping, text
+from gitops_rollout.api.json_values import Object, mapping, name_of, namespace_of, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy.monitors import MONITOR_KINDS, needs_labels
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.workload_mentions import read_manifest_like

@@ -15,7 +15,17 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import (
+    Json,
+    Object,
+    at,
+    mapping,
+    name_of,
+    namespace_of,
+    sequence,
+    text,
+    with_at,
+)
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import OutputSettings, Pipeline
 from gitops_rollout.setup.deploy import shipped
@@ -25,7 +35,7 @@ from gitops_rollout.setup.deploy.carried import (
     carry_to_flux,
     find_predecessors,
 )
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import Source

@@ -11,7 +11,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from gitops_rollout.api.errors import NoAnswer
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Object, name_of
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy.checks import Check
@@ -41,7 +41,7 @@ from gitops_rollout.setup.deploy.monitors import (
 )
 from gitops_rollout.setup.doctor.fleet import Fleet
 from gitops_rollout.setup.doctor.series_probe import SeriesProbe
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.registry import workload_ref
 
 _NO_SERVER = "no Prometheus is configured: add one under `metrics:` in the settings"

@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from gitops_rollout.api.json_values import Object, at, mapping, text
+from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, text
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.merge import PolicySelection, select_documents
 from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
@@ -18,7 +18,7 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.autoscalers import belongs_to_keda
 from gitops_rollout.setup.proposal import frontend, probe, steps
 from gitops_rollout.setup.proposal.checks import Checks, explain_checks
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.pickers import with_live_objects
 from gitops_rollout.setup.proposal.routes import Route, RouteFinder
 from gitops_rollout.setup.proposal.service_routes import (

@@ -5,9 +5,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.cluster.observe.room import nodes
 from gitops_rollout.source.lint.manifests.sync_objects import is_sync_tool_object
 from gitops_rollout.source.model_servers import find_server
 from gitops_rollout.source.passthrough.attachments.findings import LivePolicies
@@ -16,8 +15,6 @@ from gitops_rollout.workloads.registry import KINDS, kind_of, known_kinds
 
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
 _QUERY_PORTS = ("web", "http-web", "http")
-name_of = nodes.name_of
-namespace_of = nodes.namespace_of
 
 
 @dataclass(frozen=True)

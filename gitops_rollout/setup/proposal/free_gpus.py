@@ -8,17 +8,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, name_of, namespace_of, text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.cluster.observe.replicas.quotas import is_in_scope
 from gitops_rollout.cluster.observe.room.node_autoscalers import Growth, NodeAutoscalers
-from gitops_rollout.cluster.observe.room.nodes import is_active, may_use, namespace_of
+from gitops_rollout.cluster.observe.room.nodes import is_active, may_use
 from gitops_rollout.cluster.observe.room.placement import Demand, Ledger
 from gitops_rollout.cluster.observe.room.replacement import list_started, object_name, own_name_pattern
 from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
 from gitops_rollout.cluster.observe.room.volcano import DEFAULT_QUEUE, QUEUE_ANNOTATION, VOLCANO, Queues
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.accelerators import accelerators_by_resource, read_accelerators
 from gitops_rollout.workloads.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.workloads.registry import kind_named

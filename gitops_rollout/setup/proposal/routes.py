@@ -5,14 +5,14 @@ from dataclasses import dataclass, field
 from functools import cache, cached_property
 
 from gitops_rollout.api.gateway_profiles import DEFAULT_PROFILE, PROFILES, profile_name_of
-from gitops_rollout.api.json_values import Json, Object, at, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, name_of, namespace_of, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend
 from gitops_rollout.api.policy.gateway_schema import GatewayModel
 from gitops_rollout.api.policy.parsing import RouteFields
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.routing.route_acceptance import ParentRef
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts, name_of, namespace_of
+from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.pickers import PickerProposal, propose_picker, with_live_objects
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.passthrough.references import Ref

@@ -6,12 +6,11 @@ from dataclasses import replace
 from itertools import chain, count
 
 from gitops_rollout.api.documents.load import iter_strings
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, namespace_of, sequence
 from gitops_rollout.api.policy.gateway import SERVICE_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.setup.proposal.cluster_facts import name_of, namespace_of
 from gitops_rollout.setup.proposal.frontend import explain_missing_frontend, with_frontend
 from gitops_rollout.setup.proposal.routes import Route, RouteFinder
 from gitops_rollout.setup.proposal.server_ports import find_port

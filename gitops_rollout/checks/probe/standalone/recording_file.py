@@ -10,11 +10,10 @@ from pathlib import Path
 from pydantic import TypeAdapter
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.json_values import at
+from gitops_rollout.api.json_values import at, parse_json
 from gitops_rollout.api.policy.probe import ProbeRequest
 from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.checks.probe.grading import Grade
-from gitops_rollout.checks.probe.replies import parse_json
 from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
 
 _KIND = "ProbeRecording"

@@ -4,11 +4,11 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, at, name_of, text
 from gitops_rollout.cluster.observe.optional_reads import find_condition
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.cluster.observe.room.nodes import is_open, name_of, node_of
+from gitops_rollout.cluster.observe.room.nodes import is_open, node_of
 from gitops_rollout.planner.state.facts import Observation
 from gitops_rollout.planner.state.model import Health
 

@@ -8,14 +8,14 @@ from datetime import datetime, timedelta
 from functools import cached_property
 from typing import NamedTuple
 
-from gitops_rollout.api.json_values import Object, at, sequence, text
+from gitops_rollout.api.json_values import Object, at, name_of, sequence, text
 from gitops_rollout.cluster.observe.optional_reads import event_time, find_condition, or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.replicas.pod_causes import find_missing_claim
 from gitops_rollout.cluster.observe.replicas.queues import kueue_refusal, volcano_refusal
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER
-from gitops_rollout.cluster.observe.room.nodes import is_active, may_use, name_of, node_of, requests_of
+from gitops_rollout.cluster.observe.room.nodes import is_active, may_use, node_of, requests_of
 from gitops_rollout.cluster.observe.room.replacement import DEFAULT_SCHEDULER
 from gitops_rollout.cluster.observe.room.shortages import classify
 from gitops_rollout.planner.state.room import Shortage

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.cluster.observe.optional_reads import or_empty
@@ -28,8 +28,6 @@ from gitops_rollout.cluster.observe.room.nodes import (
     allocatable,
     is_active,
     is_open,
-    name_of,
-    namespace_of,
     node_of,
     requests_of,
     selects,

@@ -4,11 +4,20 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_natural, sequence, text
+from gitops_rollout.api.json_values import (
+    Json,
+    Object,
+    at,
+    labels_of,
+    mapping,
+    name_of,
+    parse_natural,
+    sequence,
+    text,
+)
 from gitops_rollout.cluster.observe.room.nodes import (
     COMPUTE,
     allocatable,
-    name_of,
     node_terms,
     read_amounts,
     requests_of,
@@ -58,7 +67,7 @@ class NodeAutoscalers:
         for pool in self.node_pools:
             limits = read_amounts(at(pool, "spec", "limits"))
             used = read_amounts(at(pool, "status", "resources"))
-            members = [node for node in self.nodes if _labels(node).get(_POOL_LABEL) == name_of(pool)]
+            members = [node for node in self.nodes if labels_of(node).get(_POOL_LABEL) == name_of(pool)]
             for node in members if not used else ():
                 used.update(allocatable(node))
             is_static = at(pool, "spec", "replicas") is not None
@@ -92,12 +101,8 @@ def _has_all_nodes(pool: Object, listed: int) -> bool:
     return limit is not None and max(counted, listed) >= limit
 
 
-def _labels(value: Json) -> Object:
-    return mapping(at(value, "metadata", "labels"))
-
-
 def _is_member(node: Object, group: str) -> bool:
-    pools = (text(value) for label, value in _labels(node).items() if _GROUP_LABEL.search(label))
+    pools = (text(value) for label, value in labels_of(node).items() if _GROUP_LABEL.search(label))
     return any(f"-{pool}-" in f"-{group.rpartition('/')[2]}-" for pool in pools)
 
 
@@ -121,7 +126,7 @@ def _suits(pool: Object, pod: Object) -> bool:
     for rule in sequence(at(template, "spec", "requirements")):
         is_listed = at(rule, "operator") == "In"
         choices[text(at(rule, "key"))] = sequence(at(rule, "values")) if is_listed else None
-    choices |= {key: [value] for key, value in {**_labels(template), _POOL_LABEL: name_of(pool)}.items()}
+    choices |= {key: [value] for key, value in {**labels_of(template), _POOL_LABEL: name_of(pool)}.items()}
 
     def allows(rule: Json) -> bool:
         key = text(at(rule, "key"))

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from functools import lru_cache
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text
 from gitops_rollout.api.semantics.quantity import quantity_to_nano
 from gitops_rollout.cluster.observe.optional_reads import find_condition
 from gitops_rollout.workloads.accelerators import accelerators_by_resource, read_accelerators
@@ -13,14 +13,6 @@ from gitops_rollout.workloads.observation.pod_labels import PodLabels
 from gitops_rollout.workloads.pod_sets import PodSet
 
 COMPUTE = ("cpu", "memory")
-
-
-def name_of(value: Json) -> str:
-    return text(at(value, "metadata", "name"))
-
-
-def namespace_of(value: Json) -> str:
-    return text(at(value, "metadata", "namespace"))
 
 
 def node_of(pod: Object) -> str:

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from math import inf
 
-from gitops_rollout.api.json_values import Object
-from gitops_rollout.cluster.observe.room.nodes import COMPUTE, allocatable, name_of, node_of, requests_of
+from gitops_rollout.api.json_values import Object, name_of
+from gitops_rollout.cluster.observe.room.nodes import COMPUTE, allocatable, node_of, requests_of
 from gitops_rollout.cluster.observe.room.volcano import Queues
 
 

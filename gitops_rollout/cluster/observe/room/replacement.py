@@ -4,10 +4,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text, with_at
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
-from gitops_rollout.cluster.observe.room.nodes import name_of
 from gitops_rollout.workloads.modelserving.revision.canonical_form import scheduler_of
 from gitops_rollout.workloads.modelserving.revision.controls import role_replicas
 from gitops_rollout.workloads.modelserving.schema import KIND as SERVING

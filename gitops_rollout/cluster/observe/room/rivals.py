@@ -5,15 +5,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
-from gitops_rollout.cluster.observe.room.nodes import (
-    is_open,
-    may_use,
-    name_of,
-    namespace_of,
-    node_of,
-    requests_of,
-)
+from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
+from gitops_rollout.cluster.observe.room.nodes import is_open, may_use, node_of, requests_of
 from gitops_rollout.cluster.observe.room.placement import Demand
 from gitops_rollout.cluster.observe.room.shortages import scheduler_message
 from gitops_rollout.cluster.observe.room.volcano import DEFAULT_QUEUE, GROUP_ANNOTATION, Queues

@@ -4,15 +4,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from math import inf
 
-from gitops_rollout.api.json_values import Object, at, text
-from gitops_rollout.cluster.observe.room.nodes import (
-    COMPUTE,
-    allocatable,
-    name_of,
-    namespace_of,
-    read_amounts,
-    requests_of,
-)
+from gitops_rollout.api.json_values import Object, at, name_of, namespace_of, text
+from gitops_rollout.cluster.observe.room.nodes import COMPUTE, allocatable, read_amounts, requests_of
 from gitops_rollout.workloads.values import read_count
 
 VOLCANO = "volcano"

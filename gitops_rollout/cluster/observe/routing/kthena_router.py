@@ -10,7 +10,7 @@ of its rules. Without permission to list the whole cluster, only the route's own
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE, Gateway
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.sync_status import sync_status_of
@@ -60,7 +60,7 @@ def read_router_objects(list_objects: ListObjects, namespace: str) -> RouterObje
     if isinstance(servers, Unreadable):
         return servers
     return RouterObjects.index(
-        (kind, (text(at(live, "metadata", "namespace")), _name(live)), live)
+        (kind, (text(at(live, "metadata", "namespace")), name_of(live)), live)
         for kind, listed in ((MODEL_ROUTE, routes), (MODEL_SERVER, servers))
         for live in listed
     )
@@ -137,7 +137,7 @@ def check_model_route_uncontested(
         return finding
     if isinstance(view.template_pods, Unreadable):
         return view.template_pods.finding
-    if foreign := sorted({*map(_name, view.template_pods)} - {*map(_name, own_pods)}):
+    if foreign := sorted({*map(name_of, view.template_pods)} - {*map(name_of, own_pods)}):
         name = routing_of(gateway).server_name
         message = f"ModelServer {name} also selects {foreign[0]}, which would lose its traffic"
         return Finding(Answer.NO, message)
@@ -175,7 +175,7 @@ def check_pods_served(
             key for key, server in objects.servers.items() if _selects(match_labels(server.get("spec")), pod)
         ]
         if not servers:
-            return Finding(Answer.NO, f"{NO_MODEL_SERVER}. None selects {_name(pod)}: add one")
+            return Finding(Answer.NO, f"{NO_MODEL_SERVER}. None selects {name_of(pod)}: add one")
         if why := why_overridden(objects, servers, parents, namespace):
             return Finding(Answer.NO, why)
     return Finding(Answer.YES)
@@ -183,10 +183,6 @@ def check_pods_served(
 
 def _selects(labels: Mapping[str, Json], pod: Object) -> bool:
     return labels.items() <= mapping(at(pod, "metadata", "labels")).items()
-
-
-def _name(value: Object) -> str:
-    return text(at(value, "metadata", "name"))
 
 
 def _created(value: Object) -> str:

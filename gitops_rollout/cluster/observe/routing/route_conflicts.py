@@ -6,7 +6,7 @@ precedence rules against the live routes on the same Gateways.
 
 from collections.abc import Iterator, Sequence
 
-from gitops_rollout.api.json_values import Object, at, text
+from gitops_rollout.api.json_values import Object, namespaced_name
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
 from gitops_rollout.cluster.observe.routing.route_acceptance import ParentRef, route_parents
@@ -31,11 +31,13 @@ def _check_route(route_settings: Gateway, namespace: str, routes: Sequence[Objec
     same_gateway = [
         route for route in routes if gateways & {parent.namespaced_name for parent in route_parents(route)}
     ]
-    replaced = [route for route in same_gateway if _route_key(route) == (namespace, route_settings.replaces)]
+    replaced = [
+        route for route in same_gateway if namespaced_name(route) == (namespace, route_settings.replaces)
+    ]
     others = [
         route
         for route in same_gateway
-        if route not in replaced and _route_key(route) != (namespace, route_settings.name)
+        if route not in replaced and namespaced_name(route) != (namespace, route_settings.name)
     ]
     # Of two equal matches, the older route wins, and the new route will be the youngest.
     successors = [{**route, "metadata": {}} for route in replaced]
@@ -43,21 +45,19 @@ def _check_route(route_settings: Gateway, namespace: str, routes: Sequence[Objec
         # If adding the other routes changes where a request goes, one of them serves it.
         if route_request([*replaced, *others], request) != route_request(replaced, request):
             other = next(route for route in others if route_request([route], request) is not None)
-            message = f"HTTPRoute {'/'.join(_route_key(other))} serves {request.host}{request.path} already"
+            message = (
+                f"HTTPRoute {'/'.join(namespaced_name(other))} serves {request.host}{request.path} already"
+            )
             return Finding(Answer.NO, message)
         if route_request([*successors, *others], request) != route_request(successors, request):
             winner = route_request(others, request)
             other = next(route for route in others if route_request([route], request) == winner)
             message = (
-                f"HTTPRoute {'/'.join(_route_key(other))} also matches {request.host}{request.path}, and "
-                "would take those requests because it is older than the generated route"
+                f"HTTPRoute {'/'.join(namespaced_name(other))} also matches {request.host}{request.path}, "
+                "and would take those requests because it is older than the generated route"
             )
             return Finding(Answer.NO, message)
     return Finding(Answer.YES)
-
-
-def _route_key(route: Object) -> tuple[str, str]:
-    return text(at(route, "metadata", "namespace")), text(at(route, "metadata", "name"))
 
 
 def _sample_requests(route_settings: Gateway) -> Iterator[Request]:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.errors import Refused
-from gitops_rollout.api.json_values import Json, Object, at, mapping, text, with_at
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, text, with_at
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, RATE_LIMIT, Gateway
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.fields.drift import differences, is_equivalent
@@ -41,9 +41,9 @@ def recover_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) ->
     routes = [live for live in own.traffic if live["kind"] in (HTTP_ROUTE, MODEL_ROUTE)]
     if not routes:
         return _recover_service_route(inputs, builder, own)
-    by_name = {_name(live): live for live in routes}
+    by_name = {name_of(live): live for live in routes}
     gateway = builder.policy.gateway and _with_live_names(inputs.key, builder.policy.gateway, by_name)
-    names = [f"{live['kind']}/{_name(live)}" for live in routes]
+    names = [f"{live['kind']}/{name_of(live)}" for live in routes]
     if gateway is None or sorted(names) != sorted(
         f"{wanted.route_kind}/{wanted.name}" for wanted in gateway.routes
     ):
@@ -93,7 +93,7 @@ def _list_unused_pools(own: OwnObjects, stable: Pool) -> tuple[Pool, ...]:
     return tuple(
         _read_unused_pool(live, stable)
         for live in own.traffic
-        if live["kind"] == stable.backend and _name(live) != stable.name and not is_address(live)
+        if live["kind"] == stable.backend and name_of(live) != stable.name and not is_address(live)
     )
 
 
@@ -147,8 +147,8 @@ def _find_stable_pool(
         return _find_stable_pool(inputs, builder, own, replace(gateway, pool_roles={}), route)
     if not matching:
         raise NoPool(f"no live {pool.backend} has the selector that the source gives {stable.id}")
-    live = max(matching, key=lambda other: (pool.backend.value, _name(other)) in route_backends(route))
-    pool = replace(pool, name=_name(live))
+    live = max(matching, key=lambda other: (pool.backend.value, name_of(other)) in route_backends(route))
+    pool = replace(pool, name=name_of(live))
     if gateway.model_routing is not None and not _is_unchanged(render_pool(key, pool, gateway), live):
         # The source's ModelServer describes the source's revision, so stable keeps the live settings.
         labels = match_labels(gateway.model_routing.server)
@@ -161,11 +161,11 @@ def _find_stable_pool(
     # An earlier release copied no fields from the user's backend.
     plain = render_pool(key, pool)
     for rendered in (plain if _has_digest(plain, live) else render_pool(key, pool, gateway), *pickers):
-        found = own.get(text(rendered["apiVersion"]), text(rendered["kind"]), _name(rendered))
+        found = own.get(text(rendered["apiVersion"]), text(rendered["kind"]), name_of(rendered))
         if not isinstance(found, dict) or not (
             _has_digest(rendered, found) or not any(differences(rendered["spec"], found.get("spec")))
         ):
-            raise NoPool(f"{rendered['kind']}/{_name(rendered)} does not run as the source describes it")
+            raise NoPool(f"{rendered['kind']}/{name_of(rendered)} does not run as the source describes it")
     return gateway, pool
 
 
@@ -174,7 +174,7 @@ def _is_same_route(key: WorkloadKey, gateway: Gateway, pool: Pool, live: Object,
     rendered = render_route(key, gateway, TrafficSplit(pool))
     if _is_unchanged(rendered, live):
         return True
-    pools = {(text(other["kind"]), _name(other)) for other in own.traffic}
+    pools = {(text(other["kind"]), name_of(other)) for other in own.traffic}
     if route_backends(live) - pools != route_backends(rendered) - pools:
         return False
     with_header = render_route(key, gateway, TrafficSplit(pool, pool, header=True))
@@ -210,13 +210,9 @@ def _read_unused_pool(live: Object, stable: Pool) -> Pool:
         picker = replace(picker, name=text(at(live, "spec", "endpointPickerRef", "name")))
     return replace(
         stable,
-        name=_name(live),
-        revision=text(at(live, "metadata", "labels", REVISION_LABEL)) or _name(live),
+        name=name_of(live),
+        revision=text(at(live, "metadata", "labels", REVISION_LABEL)) or name_of(live),
         selector=_selector(live),
         picker=picker,
         server=stable.server and mapping(live["spec"]),
     )
-
-
-def _name(manifest: Object) -> str:
-    return text(at(manifest, "metadata", "name"))

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, labels_of, sequence, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.model import State
@@ -75,7 +75,7 @@ class SuccessorFinder:
                 workload=self.key,
                 old=self._ref(HTTP_ROUTE, route.replaces),
                 new=self._ref(HTTP_ROUTE, route.name),
-                old_labels=_labels(original) if original else self._route_labels(route),
+                old_labels=labels_of(original) if original else self._route_labels(route),
                 new_labels=self._route_labels(route),
                 sections=sections,
                 shares_path=_shares_path(original, route),
@@ -111,8 +111,8 @@ class SuccessorFinder:
                     workload=self.key,
                     old=self._ref(kind, name),
                     new=self._ref(pool.backend.value, pool.name),
-                    old_labels=_labels(original),
-                    new_labels=_labels(rendered),
+                    old_labels=labels_of(original),
+                    new_labels=labels_of(rendered),
                     sections=self._pair_ports(gateway, name, original, rendered),
                 )
             for name in find_services(picker, self.written) if picker and pool.picker_template else ():
@@ -131,8 +131,8 @@ class SuccessorFinder:
             workload=self.key,
             old=self._ref(stable.backend.value, stable.name),
             new=self._ref(candidate.backend.value, candidate.name),
-            old_labels=_labels(before),
-            new_labels=_labels(render_pool(self.key, candidate, gateway)),
+            old_labels=labels_of(before),
+            new_labels=labels_of(render_pool(self.key, candidate, gateway)),
             sections=_same_ports(before) if stable.port == candidate.port else {},
         )
 
@@ -166,7 +166,7 @@ class SuccessorFinder:
         return sections
 
     def _route_labels(self, route: Gateway) -> Object:
-        return _labels(render_route(self.key, route, TrafficSplit(self._placeholder_pool(route))))
+        return labels_of(render_route(self.key, route, TrafficSplit(self._placeholder_pool(route))))
 
     def _placeholder_pool(self, gateway: Gateway) -> Pool:
         return Pool(f"{self.key.name}-REVISION", "", {}, gateway.port or 1, gateway.backend, gateway.picker)
@@ -201,7 +201,3 @@ def _shares_path(original: Object, route: Gateway) -> bool:
 def _same_ports(service: Object) -> dict[str, tuple[str, ...]]:
     names = (at(port, field) for port in sequence(at(service, "spec", "ports")) for field in ("name", "port"))
     return {str(name): (str(name),) for name in names if name}
-
-
-def _labels(value: Object) -> Object:
-    return mapping(at(value, "metadata", "labels"))
