@@ -186,6 +186,15 @@ def _collect_garbage() -> Iterator[None]:
     gc.freeze()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _judge_simulations() -> Iterator[None]:
+    """Fail any test in which the simulation of a command, a preview or an example breaks an invariant."""
+    from tests.preview.simulate.judge.strict import judge_by_default  # noqa: PLC0415  # after assert rewriting
+
+    with judge_by_default():
+        yield
+
+
 @pytest.fixture(scope="session")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator["ApiServer"]:
     """A real API server; started by the first test that asks for it."""

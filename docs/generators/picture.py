@@ -1,9 +1,13 @@
 """Write docs/rollout.svg, the picture in Concepts, by simulating the demo's rollout: `make docs`."""
 
-import subprocess
-import sys
 import tempfile
+from contextlib import chdir
 from pathlib import Path
+
+from typer.testing import CliRunner
+
+from gitops_rollout.cli.app import app
+from tests.preview.simulate.judge.strict import judge_by_default
 
 ROOT = Path(__file__).resolve().parents[2]
 PICTURE = ROOT / "docs/rollout.svg"
@@ -20,8 +24,10 @@ def render_picture(folder: Path) -> str:
         policy.replace("timeouts: {drain: 0s}", "soak: 10m"), encoding="utf-8"
     )
     options = ["--policy", "policy.yaml", "--kthena", "v1.0", "--svg", "run.svg"]
-    command = [sys.executable, "-m", "gitops_rollout", "simulate", "before.yaml", "after.yaml", *options]
-    subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    with chdir(folder), judge_by_default():
+        result = CliRunner().invoke(app, ["simulate", "before.yaml", "after.yaml", *options])
+    if result.exit_code:
+        raise RuntimeError(result.output) from result.exception
     return (folder / "run.svg").read_text(encoding="utf-8")
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.settings.settings import ConfigMapMode
+from gitops_rollout.preview.simulate.actors.actions import Actors
 from tests import gitrepo
 from tests.forge.support.fake_testbeds import GitHubTestbed, on_github
 from tests.forge.support.fakes.http_server import ApiResponse
@@ -79,7 +80,13 @@ def test_preview_shows_restarts_and_the_simulated_rollout(team: SourceOnForge) -
     )
     assert "line [4, 3, 3, 2, 2, 1, 0, 0]\n    line [0, 0, 1, 1, 2, 2, 3, 4]" in preview
     assert "engine:1 → engine:2" in preview
+    assert "it does not finish" not in preview
     assert team.status(number) == ("success", "restarts 4 pods")
+
+
+def test_preview_says_when_the_simulated_rollout_does_not_finish(team, monkeypatch):
+    monkeypatch.setattr(Actors, "merge", lambda _actors: "")
+    assert "it does not finish" in team.notice(team.asked(team.want("engine:2")))
 
 
 def test_preview_starts_with_the_rollout_that_a_merge_would_abandon(team: SourceOnForge) -> None:

@@ -7,9 +7,9 @@ import pytest
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.config_maps.support import ConfigWorld, config_map, reading
+from tests.preview.simulate.judge.runs import run_simulation
 from tests.preview.simulate.support.graph_runs import CLUSTER, WHOLE
 from tests.workloads.dynamograph.role_manifests import IMAGE, NAMED, alpha, beta, by_role, lpx, shared
 from tests.workloads.modelserving.manifests import pod

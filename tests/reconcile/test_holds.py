@@ -8,7 +8,6 @@ import pytest
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER
 from gitops_rollout.preview.simulate.world import NOON
 from gitops_rollout.reconcile.concurrency import _queue_hold
@@ -17,6 +16,7 @@ from gitops_rollout.reconcile.report.json_output import _gate_json
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
 from gitops_rollout.reconcile.report.workload_status import Tense, status_of
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.runs import SCENARIOS
 
 KEY = SCENARIOS["plain"].key

@@ -18,6 +18,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from gitops_rollout.__main__ import main
+from tests.preview.simulate.judge.strict import InvariantViolated, judge_by_default
 
 _CLIENT_SCRIPT = """#!/bin/bash
 exec 3<>/dev/tcp/127.0.0.1/{port}
@@ -78,11 +79,12 @@ def _run_command(client: socket.socket) -> None:
         process, arguments = _read_request(client)
         _take_over_process(Path("/proc") / process)
         sys.argv = ["gitops-rollout", *arguments]
-        main()
+        with judge_by_default():
+            main()
         code = 0
     except SystemExit as ended:
         code = ended.code
-    except Exception:  # noqa: BLE001  # an interpreter prints it, too
+    except Exception, InvariantViolated:  # noqa: BLE001  # an interpreter prints it, too
         traceback.print_exc()
     finally:
         sys.stdout.flush()

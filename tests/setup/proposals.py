@@ -3,8 +3,8 @@
 import json
 
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.state_explorer import fork
 
@@ -32,7 +32,9 @@ def finish_and_abort(graph, policy, mode):
         assert_serving_gangs_are_whole(snapshot)
         if len(snapshot.traffic_split.plain) == 2:
             midway = fork(simulation.world)
-    findings = {violation.invariant.id: violation.description for violation in simulation.world.violations}
+    findings = {
+        violation.invariant.id: violation.description for violation in simulation.world.monitor.violations
+    }
     if midway is None or snapshot.state.stable != midway.snapshot.state.candidate:
         return {**findings, "finishes": "the candidate did not become stable"}
     abort = start_abort(midway)
@@ -40,7 +42,9 @@ def finish_and_abort(graph, policy, mode):
         assert_serving_gangs_are_whole(snapshot)
     if abort._unfinished() or snapshot.state.stable != midway.snapshot.state.stable:
         findings["aborts"] = "stable was not restored"
-    return findings | {violation.invariant.id: violation.description for violation in abort.world.violations}
+    return findings | {
+        violation.invariant.id: violation.description for violation in abort.world.monitor.violations
+    }
 
 
 def propose(user, *manifests, options=()):

@@ -58,9 +58,7 @@ from gitops_rollout.planner.timeline.rows import (
 )
 from gitops_rollout.planner.timeline.svg import render_timeline_svg
 from gitops_rollout.preview.simulate.faults import Faults, fault_descriptions
-from gitops_rollout.preview.simulate.invariants.coverage import Coverage, TickCounts
-from gitops_rollout.preview.simulate.invariants.definition import Violation
-from gitops_rollout.preview.simulate.run import SimulationResult, run_simulation
+from gitops_rollout.preview.simulate.run import Outcome, SimulationResult, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
 from gitops_rollout.reconcile.report.summaries import plain_summary
 from gitops_rollout.service.pipeline.settings_file import load_limits
@@ -133,7 +131,7 @@ class SimulateOptions:
 
 @with_options(SimulateOptions)
 def simulate(args: SimulateOptions) -> None:
-    """Simulate a whole rollout without a cluster, and check its safety invariants.
+    """Simulate a whole rollout without a cluster, and show what it costs in capacity.
 
     The plan, the commits and the gates are real. The cluster, its controller, the gateway, Argo CD or Flux,
     and the reviewers are simulated. A rollout that is held by a partition, a pause, a freeze or its policy
@@ -144,8 +142,7 @@ def simulate(args: SimulateOptions) -> None:
       gitops-rollout simulate old.yaml new.yaml --faults all --seed 7
       gitops-rollout simulate old.yaml new.yaml --spare-gpus 0 --load-time 40m
 
-    Exit codes: 0 passed, 1 an invariant was violated or the rollout does not end, 2 bad usage, 3 input was
-    refused.
+    Exit codes: 0 passed, 1 the rollout does not finish, 2 bad usage, 3 input was refused.
     """
     with parsing_option("--faults"):
         faults = Faults.parse(args.faults)
@@ -171,7 +168,7 @@ def simulate(args: SimulateOptions) -> None:
         console.show_json(_run_json(run, faults, args.seed))
     else:
         _print_text(run, faults, args.seed)
-    raise typer.Exit(ExitCode.FINE if run.succeeded else ExitCode.FAILED)
+    raise typer.Exit(ExitCode.FAILED if run.outcome is Outcome.UNFINISHED else ExitCode.FINE)
 
 
 def _read_input(args: SimulateOptions) -> SimulatedSource:
@@ -260,26 +257,23 @@ def _cells(row: TimelineRow) -> tuple[str, ...]:
 
 
 def _print_verdict(run: SimulationResult) -> None:
-    counts = run.coverage.all_ticks
-    checked = sum(ticks.judged > 0 for ticks in counts.values())
-    excused = {name: ticks for name, ticks in sorted(counts.items()) if ticks.excused}
-    for name, ticks in excused.items():
-        due = plural(ticks.judged + ticks.excused, "tick")
-        typer.echo(f"{name}: judged {ticks.judged} of {due}; excused by {', '.join(sorted(ticks.by_excuse))}")
     typer.echo(
         f"Outage: {_minutes(run.outage):g} min. Reduced capacity: {_minutes(run.reduced_capacity):g} min. "
-        f"Model loads: {run.model_loads}."
+        f"Model loads: {run.model_loads}. Lowest capacity: {_lowest_percent(run)}%."
     )
-    for finding in run.violations:
-        console.err.print(f"[red]violated[/] {escape(str(finding))}")
-    if run.succeeded:
-        if run.deliberate_hold:
-            console.out.print(f"The rollout is held at {escape(run.deliberate_hold)}.")
-        extent = f"{run.steps} ticks, {len(excused)} with excuses" if excused else f"all {run.steps} ticks"
-        console.out.print(f"[green]Passed[/]: {checked} invariants held in {extent}.")
-    else:
-        summary = plural(len(run.violations), "violation")
-        console.out.print(f"[red]Failed[/]: {summary} in {run.steps} ticks.")
+    ticks = plural(run.steps, "tick")
+    match run.outcome:
+        case Outcome.FINISHED:
+            console.out.print(f"[green]Passed[/]: the rollout finishes in {ticks}.")
+        case Outcome.HELD:
+            console.out.print(f"The rollout is held at {escape(run.reason)}.")
+            console.out.print(f"[green]Passed[/]: the rollout reaches its hold in {ticks}.")
+        case Outcome.UNFINISHED:
+            console.out.print(f"[red]Failed[/]: the rollout does not finish: {escape(run.reason)}")
+
+
+def _lowest_percent(run: SimulationResult) -> int:
+    return round(100 * run.lowest_capacity)
 
 
 def _minutes(duration: timedelta) -> float:
@@ -288,34 +282,19 @@ def _minutes(duration: timedelta) -> float:
 
 def _run_json(run: SimulationResult, faults: Faults, seed: int) -> Object:
     return {
-        "fine": run.succeeded,
-        "holds": run.deliberate_hold or None,
+        "fine": run.outcome is not Outcome.UNFINISHED,
+        "holds": run.reason if run.outcome is Outcome.HELD else None,
+        "unfinished": run.reason if run.outcome is Outcome.UNFINISHED else None,
         "steps": run.steps,
         "seed": seed,
         "faults": [*faults.names],
         "revisions": dict(run.revisions),
         "timeline": [_row_json(row) for row in run.timeline.rows],
-        "findings": [_finding_json(finding) for finding in run.violations],
-        "invariants": _coverage_json(run.coverage),
         "outageMinutes": _minutes(run.outage),
         "reducedCapacityMinutes": _minutes(run.reduced_capacity),
+        "lowestCapacityPercent": _lowest_percent(run),
         "modelLoads": run.model_loads,
     }
-
-
-def _coverage_json(coverage: Coverage) -> Json:
-    return {
-        name: {
-            **_ticks_json(ticks),
-            "withCandidate": _ticks_json(coverage.with_candidate.get(name, TickCounts())),
-        }
-        for name, ticks in sorted(coverage.all_ticks.items())
-    }
-
-
-def _ticks_json(ticks: TickCounts) -> Object:
-    excuses: Object = {excuse.value: count for excuse, count in sorted(ticks.by_excuse.items())}
-    return {"judged": ticks.judged, "excused": ticks.excused, "excuses": excuses}
 
 
 def _row_json(row: TimelineRow) -> Json:
@@ -333,12 +312,3 @@ def _row_json(row: TimelineRow) -> Json:
 
 def _counts_json(counts: Mapping[str, ReplicaCount]) -> Json:
     return {name: {"existing": count.existing, "ready": count.ready} for name, count in counts.items()}
-
-
-def _finding_json(finding: Violation) -> Json:
-    return {
-        "step": finding.tick,
-        "id": finding.invariant.id,
-        "invariant": finding.invariant.sentence,
-        "seen": finding.description,
-    }

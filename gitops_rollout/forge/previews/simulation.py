@@ -15,7 +15,7 @@ from gitops_rollout.planner.state.inputs import Desired, Presence
 from gitops_rollout.planner.timeline.rows import Timeline
 from gitops_rollout.preview.diff.workloads import Side, WorkloadComparison
 from gitops_rollout.preview.simulate.engine import NO_FAULTS
-from gitops_rollout.preview.simulate.run import SimulationResult, run_simulation
+from gitops_rollout.preview.simulate.run import Outcome, SimulationResult, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource, SourceState
 from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
 from gitops_rollout.workloads.registry import UpstreamSettings
@@ -81,8 +81,11 @@ def _summary(run: SimulationResult, change_tick: int) -> str:
         if ready_before and ready_before[0]
         else ""
     )
-    holds = f"; it then holds at {run.deliberate_hold}" if run.deliberate_hold else ""
-    end = holds if run.succeeded else "; it does not finish"
+    end = {
+        Outcome.FINISHED: "",
+        Outcome.HELD: f"; it then holds at {run.reason}",
+        Outcome.UNFINISHED: "; it does not finish",
+    }[run.outcome]
     return f"{plural(len(gates), 'merge')}{names}{served}{end}"
 
 

@@ -6,13 +6,11 @@ serving share of the scarcest component, and at most the share of the traffic th
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 from fractions import Fraction
 from math import ceil
 
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.preview.simulate.controllers.protocol import DeathCause
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 
 
@@ -26,16 +24,6 @@ class CapacityMeter:
     reduced: timedelta = timedelta()
     """The time in which something served, but less than the workload's size."""
     model_loads: int = 0
-    dropped_at: datetime | None = None
-    """When the capacity last fell."""
-    is_drop_forced: bool = False
-    """Whether a fault or the removal of a failing revision has lowered it since it was last whole."""
-    idle: timedelta = timedelta()
-    """How long the present shortfall has lasted with no pod loading or stopping, and without an excuse."""
-    excused: Mapping[Excuse, timedelta] = field(default_factory=dict)
-    """The same time with an excuse, over the whole run."""
-    spent: Mapping[Excuse, timedelta] = field(default_factory=dict)
-    """The part of `excused` since the capacity was last whole, or a pod loaded or stopped."""
 
     def after_step(
         self, before: WorldSnapshot, after: WorldSnapshot, *, wanted: Fraction = Fraction(1)
@@ -56,39 +44,7 @@ class CapacityMeter:
         shares = [Fraction(serving[name], size) for name, size in sizes.items() if size]
         lost = sum(share for name, share in after.traffic_split.plain.items() if not after.can_serve(name))
         capacity = min(Fraction(1) - lost, *shares) if shares else Fraction(1)
-        has_died = any(death.cause is DeathCause.DIED for death in after.deaths)
-        if capacity < self.capacity:
-            is_forced = has_died or bool(after.recovering_templates) or is_removing_failure(after)
-            meter = replace(
-                meter,
-                lowest=min(self.lowest, capacity),
-                dropped_at=after.now,
-                is_drop_forced=self.is_drop_forced or is_forced,
-            )
-        if capacity != self.capacity or sizes != self.sizes:
-            is_forced = meter.is_drop_forced and capacity < 1
-            meter = replace(meter, capacity=capacity, sizes=sizes, idle=timedelta(), is_drop_forced=is_forced)
-        return replace(meter, idle=timedelta()) if _reverses_drain(before, after) else meter
-
-
-def _reverses_drain(before: WorldSnapshot, after: WorldSnapshot) -> bool:
-    """Return whether an abandoned candidate returns all traffic, so that its drain follows stable's."""
-    state = after.state
-    if state is None or not state.phase.abandons_candidate:
-        return False
-    return ([*before.traffic_split.plain], [*after.traffic_split.plain]) == (
-        [state.candidate],
-        [state.stable],
-    )
-
-
-def is_removing_failure(snapshot: WorldSnapshot) -> bool:
-    """Return whether the candidate is being removed because it failed, or because a user said so."""
-    state = snapshot.state
-    if state is None or not state.phase.abandons_candidate:
-        return False
-    is_rejected = state.rejected is not None and state.rejected.revision == state.candidate
-    return is_rejected or not (snapshot.ledger.superseded or state.postponed)
+        return replace(meter, capacity=capacity, lowest=min(self.lowest, capacity), sizes=sizes)
 
 
 def _count_serving(snapshot: WorldSnapshot) -> Mapping[str, Fraction]:

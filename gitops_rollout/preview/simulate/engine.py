@@ -1,11 +1,11 @@
-"""The simulation loop: one actor acts per step, and all invariants are checked after it.
+"""The simulation loop: one actor acts per step.
 
 A run first publishes the old spec and lets it settle, then changes the source. Without faults the actors take
 turns until the rollout ends, and the clock jumps to the next deadline whenever all are idle. With faults a
 chaos phase comes first, in which actors are picked at random from a seed, so that the run is reproducible.
 Then the faults stop, users clean up and merge carefully, and the rollout has to end.
 
-A rollout that users hold on purpose (by a partition, a pause, `suspend` or a freeze) counts as ended.
+Users can also hold a rollout on purpose, by a partition, a pause, `suspend` or a freeze.
 """
 
 from collections.abc import Iterator
@@ -14,7 +14,6 @@ from datetime import datetime, timedelta
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.hold import Hold, HoldKind
-from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.planner.state.model import State
@@ -22,7 +21,6 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.actors.actions import Actor, Actors
 from gitops_rollout.preview.simulate.actors.disruptions import Disruptions
 from gitops_rollout.preview.simulate.actors.git_outage import GitOutage
-from gitops_rollout.preview.simulate.actors.observer import first_out_of_sync
 from gitops_rollout.preview.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.preview.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.preview.simulate.capacity_meter import CapacityMeter
@@ -30,15 +28,7 @@ from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.preview.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.capacity_checks import judge_wait
-from gitops_rollout.preview.simulate.invariants.catalog import ENDS
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
-from gitops_rollout.preview.simulate.invariants.liveness import Liveness
-from gitops_rollout.preview.simulate.invariants.shortfall import (
-    find_urgent_poll,
-    judge_shortfall,
-    judge_standstill,
-)
+from gitops_rollout.preview.simulate.progress import Progress
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.source import AFTER
 from gitops_rollout.preview.simulate.world import World
@@ -153,7 +143,7 @@ class Simulation:
                 yield from self._calm()
         else:
             yield from self._calm()
-        self.judge_end()
+        self.conclude()
 
     def begin(self) -> Iterator[WorldSnapshot]:
         """Turn the faults off, publish the old spec and let it settle. Then change the source."""
@@ -162,9 +152,8 @@ class Simulation:
         world.faults = NO_FAULTS
         yield from self._calm()
         world.meter = CapacityMeter(sizes=world.meter.sizes)
+        world.monitor.on_change(world)
         if self.pool is not None:
-            policy = world.written_policy
-            world.scheduler.takes_turns = policy is not None and policy.proof is Proof.CLUSTER
             world.scheduler.limit_to(self.pool, world.controller, world.now)
             if not world.scheduler.placed:
                 raise BadSettings("--spare-gpus: no pod of this workload requests a GPU")
@@ -174,20 +163,11 @@ class Simulation:
         world.source_state = world.source.state(AFTER)
         yield world.step("source", "changes to the new spec")
 
-    def judge_end(self) -> None:
-        """Check that the rollout has ended, or is held on purpose."""
-        world = self.world
+    def conclude(self) -> None:
+        """Find out whether the rollout has ended, or is held on purpose."""
         self.unfinished_reason = self._unfinished()
         self.deliberate_hold = self._describe_hold()
-        blocked = (
-            self.deliberate_hold
-            or self.actors.unmergeable_gate
-            or world.services[0].is_blocked
-            or self._is_out_of_sync()
-        )
-        # A blocked rollout is no violation if a careless user may have caused it.
-        excuses = (Excuse.CARELESS_USER,) if world.ledger.careless_user and blocked else ()
-        world.judge(ENDS, "" if self.deliberate_hold else self.unfinished_reason, excuses)
+        self.world.monitor.on_end(self)
 
     def _describe_hold(self) -> str:
         """Describe the deliberate hold that keeps the rollout from ending, if there is one."""
@@ -195,24 +175,17 @@ class Simulation:
             return ""
         return describe_deliberate_hold(self.world.snapshot.kind, self.world.services[0].report)
 
-    def _is_out_of_sync(self) -> bool:
-        """Return whether the cluster differs from the head, as when a protected object awaits manual
-        deletion.
-        """
-        head = self.world.snapshot.head
-        return head is not None and first_out_of_sync(head, self.world.snapshot.live) is not None
-
     def _calm(self) -> Iterator[WorldSnapshot]:
         """Let the actors take turns until all are idle and no poll or deadline is pending.
 
         Also stop when the rollout exceeds its time bound, or after `_MAX_STEPS` steps.
         """
-        start, liveness = self.world.tick, Liveness(self.world)
+        start, progress = self.world.tick, Progress(self.world)
         while self.world.tick - start < _MAX_STEPS:
             tick = self.world.tick
             self.actors.observer.turn = self._find_turn()
-            yield from self.take_turns(liveness)
-            if self.world.tick == tick and not self._wait(liveness):
+            yield from self.take_turns(progress)
+            if self.world.tick == tick and not self._wait(progress):
                 return
         self.unfinished_reason = f"the simulation does not settle within {_MAX_STEPS} ticks"
 
@@ -227,18 +200,19 @@ class Simulation:
         pods = ManagedPods(ClusterObserver(lambda: ApiView(world)), {key: world.source.kind}, {})
         return make_room_for_neighbours([contender], pods, world.now).get(key)
 
-    def take_turns(self, liveness: Liveness) -> Iterator[WorldSnapshot]:
+    def take_turns(self, progress: Progress) -> Iterator[WorldSnapshot]:
         """Give each actor one turn, and yield a snapshot for each that acts."""
         for name, act in [*self._pop_events(), ("pods", self.pod_faults.act), *self.actors.regular_actors()]:
             if description := act():
                 # Pod faults recur by themselves, so they do not end an idle period.
                 self._idle_polls = self._idle_polls if name == "pods" else 0
                 snapshot = self._finish_step(name, description)
-                liveness.record(snapshot)
+                progress.record(snapshot)
+                self.world.monitor.on_turn(self.world, progress)
                 yield snapshot
             if self.disruptions.git_outage:
                 yield from self._run_without_git()
-                liveness.restart_clock()
+                progress.restart_clock()
 
     def _run_without_git(self) -> Iterator[WorldSnapshot]:
         """Run the outage that has just begun, if any, to its end. Other events wait for that."""
@@ -262,7 +236,7 @@ class Simulation:
                 yield self._finish_step("pods", description)
 
     def _finish_step(self, name: str, description: str) -> WorldSnapshot:
-        """Advance the clock by one turn, and let the world record and check the step."""
+        """Advance the clock by one turn, and let the world record the step."""
         if (
             name != "pods" or not self.world.faults.pod_fault_rates
         ):  # otherwise crashes alone could keep a run going
@@ -276,31 +250,32 @@ class Simulation:
             if description:
                 yield self._finish_step(name, description)
 
-    def _wait(self, liveness: Liveness) -> bool:
+    def _wait(self, progress: Progress) -> bool:
         """Advance the clock to the next poll or deadline.
 
         Return False if there is none, or if the rollout has exceeded its time bound.
         """
         service = self.world.services[0]
         unfinished = bool(self._unfinished())
-        judge_wait(self.world)
-        if unfinished and not liveness.check_time():
+        if unfinished:
+            progress.record_idle()
+        self.world.monitor.on_idle(self.world, progress, is_unfinished=unfinished)
+        if unfinished and progress.is_overdue:
             return False
         # Polling never ends by itself, so wait for a poll only while the rollout may still move.
-        polls = unfinished and service.polls and liveness.may_continue
+        polls = unfinished and service.polls and progress.may_continue
         times = self.list_due_times()
         is_idle = self._idle_polls >= (_STALLED_WAITS if unfinished else _IDLE_POLLS)
         patience = _BROKEN_TIME if self.world.faults.pod_fault_rates else _STALLED_TIME
-        if not polls and (is_idle or liveness.time_without_progress > patience):
+        if not polls and (is_idle or progress.time_without_progress > patience):
             # A rollout window opens and closes for ever, and the service may wake for that.
             times = [time for time in times if time != service.wake_at]
         if polls:
-            times.append(find_urgent_poll(self.world) or self._next_poll(liveness))
+            times.append(self._next_poll(progress))
         due = min(times, default=None)
+        self.world.monitor.on_wait(self.world, due)
         if due is None:
-            judge_standstill(self.world)
             return False
-        judge_shortfall(self.world, due)
         self._idle_polls += 1
         self.world.now = due
         return True
@@ -318,17 +293,29 @@ class Simulation:
         )
         return [time for time in times if time is not None and time > world.now]
 
-    def _next_poll(self, liveness: Liveness) -> datetime:
+    def _next_poll(self, progress: Progress) -> datetime:
         """Poll less often during a long wait, and skip the time by which the clock was set back."""
         world = self.world
         # After that many polls, wait 1/_IDLE_POLLS of the time bound, rounded down to whole poll intervals.
-        if self._idle_polls < _IDLE_POLLS:
+        if self._idle_polls < _IDLE_POLLS or self._drain_costs_capacity() or world.monitor.wants_poll(world):
             return world.now + POLL_INTERVAL
         return max(
             world.now
-            + max(POLL_INTERVAL, liveness.time_limit // _IDLE_POLLS // POLL_INTERVAL * POLL_INTERVAL),
+            + max(POLL_INTERVAL, progress.time_limit // _IDLE_POLLS // POLL_INTERVAL * POLL_INTERVAL),
             world.latest_time,
         )
+
+    def _drain_costs_capacity(self) -> bool:
+        """Return whether capacity is missing only until the old pods have drained.
+
+        Only a poll sees the end of a drain, so rarer polls would add minutes of reduced capacity.
+        """
+        world, snapshot = self.world, self.world.snapshot
+        state = snapshot.state
+        if state is None or state.phase.abandons_candidate or world.meter.capacity >= 1:
+            return False
+        has_no_traffic = snapshot.traffic_split.plain.keys() == {state.candidate}
+        return has_no_traffic and snapshot.are_pods_ready and snapshot.can_serve(state.stable)
 
     def _unfinished(self) -> str:
         """Return why the rollout has not ended, or an empty string if it has."""
@@ -339,7 +326,8 @@ class Simulation:
             return "nothing is published"
         # No revision is being rolled out (`candidate`) or proposed by a gate (`offered`).
         if state.phase is RolloutPhase.IDLE and not self.actors.unmergeable_gate:
-            return self._describe_leftovers(state)
+            # Waiting does not remove the pods that tampering has left.
+            return "" if self.world.is_tampered else self.describe_leftovers()
         notes = [note.message for note in self.world.services[0].notes]
         return (
             self.actors.unmergeable_gate
@@ -347,13 +335,14 @@ class Simulation:
             or f"{state.offered or state.candidate} is still rolling out"
         )
 
-    def _describe_leftovers(self, state: State) -> str:
+    def describe_leftovers(self) -> str:
         """Describe the pods that still run another revision than stable after the rollout.
 
-        Some Kthena versions leave such pods after a rollback. They are excused if a user was careless.
+        Some Kthena versions leave such pods after a rollback.
         """
         snapshot = self.world.snapshot
-        if snapshot.kind.parallel is not None or self.world.ledger.careless_user:
+        state = snapshot.state
+        if state is None or state.phase is not RolloutPhase.IDLE or snapshot.kind.parallel is not None:
             return ""
         pod_revisions = [snapshot.revisions_of(pod) for pod in snapshot.pods]
         leftovers = [revisions for revisions in pod_revisions if revisions and state.stable not in revisions]

@@ -1,8 +1,10 @@
 """The entry point of the simulator: choose the controller, run the simulation and collect the result."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import timedelta
+from enum import Enum, auto
+from fractions import Fraction
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.controllers import Dynamo as DynamoMode
@@ -19,8 +21,7 @@ from gitops_rollout.preview.simulate.controllers.plain_deployment import Deploym
 from gitops_rollout.preview.simulate.controllers.protocol import SimulatedController
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.coverage import Coverage
-from gitops_rollout.preview.simulate.invariants.definition import Violation
+from gitops_rollout.preview.simulate.monitor import Monitor
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
 from gitops_rollout.preview.simulate.world import World
@@ -41,37 +42,42 @@ gateway serves requests.
 """
 
 
-@dataclass(frozen=True, slots=True)
+class Outcome(Enum):
+    FINISHED = auto()
+    """One revision is stable and runs alone: the new one, or the old one after an abort."""
+    HELD = auto()
+    """Users hold the rollout on purpose."""
+    UNFINISHED = auto()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class SimulationResult:
     """The result of a simulation."""
 
     revisions: Mapping[str, str]
     """The file name of each input manifest, by its revision ID."""
     timeline: Timeline
-    violations: tuple[Violation, ...]
     steps: int
-    deliberate_hold: str = ""
-    """Where and why users hold the rollout on purpose; empty if they do not."""
-    coverage: Coverage = field(default_factory=Coverage)
-    outage: timedelta = timedelta()
+    outcome: Outcome
+    reason: str
+    """Where and why the rollout is held, or why it does not finish; empty if it has finished."""
+    outage: timedelta
     """The time after the change in which nothing served."""
-    reduced_capacity: timedelta = timedelta()
+    reduced_capacity: timedelta
     """The time in which something served, but less than the workload's size."""
-    model_loads: int = 0
-
-    @property
-    def succeeded(self) -> bool:
-        """Return whether all invariants held and the rollout ended or reached a deliberate hold."""
-        return not self.violations
+    lowest_capacity: Fraction
+    """The smallest share of the workload's size that served."""
+    model_loads: int
 
 
-def prepare_simulation(
+def prepare_simulation(  # noqa: PLR0913  # half of them are optional keywords
     source: SimulatedSource,
     faults: Faults,
     seed: int = 0,
     *,
     spare_gpus: int | None = None,
     load_time: timedelta = timedelta(),
+    monitor: Monitor | None = None,
 ) -> Simulation:
     """Set up a simulation. Raise NotPlayable if the workload uses an unsupported feature."""
     why = next((why for name in (BEFORE, AFTER) if (why := _unsupported_feature(source, name))), "")
@@ -79,7 +85,8 @@ def prepare_simulation(
         raise NotPlayable(Problem(code="NOT_YET", message=f"{why} cannot be simulated yet"))
     controller = _CONTROLLERS[source.kind.kind](source)
     pool = None if spare_gpus is None else GpuPool(spare_gpus)
-    return Simulation(World(source, controller, seed, faults), pool=pool, load_time=load_time)
+    world = World(source, controller, monitor or Monitor(), seed, faults)
+    return Simulation(world, pool=pool, load_time=load_time)
 
 
 def _unsupported_feature(source: SimulatedSource, name: str) -> str:
@@ -112,19 +119,47 @@ def run_simulation(
 ) -> SimulationResult:
     """Simulate a change from start to end."""
     simulation = prepare_simulation(source, faults, seed, spare_gpus=spare_gpus, load_time=load_time)
+    return complete_simulation(simulation)
+
+
+def complete_simulation(simulation: Simulation) -> SimulationResult:
+    """Run a prepared simulation to its end."""
+    world = simulation.world
+    revisions = _file_names_by_revision(world.source)  # faults may edit the source
     timeline = _record_timeline(simulation.snapshots())
-    violations = tuple(dict.fromkeys(simulation.world.violations))
+    outcome, reason = _find_outcome(simulation)
     return SimulationResult(
-        _file_names_by_revision(source),
-        timeline,
-        violations,
-        simulation.world.tick,
-        simulation.deliberate_hold,
-        simulation.world.coverage,
-        outage=simulation.world.meter.outage,
-        reduced_capacity=simulation.world.meter.reduced,
-        model_loads=simulation.world.meter.model_loads,
+        revisions=revisions,
+        timeline=timeline,
+        steps=world.tick,
+        outcome=outcome,
+        reason=reason,
+        outage=world.meter.outage,
+        reduced_capacity=world.meter.reduced,
+        lowest_capacity=world.meter.lowest,
+        model_loads=world.meter.model_loads,
     )
+
+
+def _find_outcome(simulation: Simulation) -> tuple[Outcome, str]:
+    if blockage := _describe_blockage(simulation.world):
+        return Outcome.UNFINISHED, blockage
+    if simulation.deliberate_hold:
+        return Outcome.HELD, simulation.deliberate_hold
+    if reason := simulation.unfinished_reason or simulation.describe_leftovers():
+        return Outcome.UNFINISHED, reason
+    return Outcome.FINISHED, ""
+
+
+def _describe_blockage(world: World) -> str:
+    """Describe why the cluster cannot run the published workload, whatever the rollout's own state is."""
+    head, refused = world.snapshot.head, world.cluster.list_faulty()
+    for manifest in head.workloads if head is not None else ():
+        if manifest in refused:
+            return f"the API server refuses the published workload: {refused[manifest]}"
+    if world.controller.wedged:
+        return "the controller cannot rewrite its ControllerRevision, so it creates no more groups"
+    return ""
 
 
 def simulated_kthena_version(source: SimulatedSource) -> Kthena:

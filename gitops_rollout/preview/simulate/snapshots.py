@@ -1,23 +1,21 @@
-"""Snapshots of the simulated world at one moment, which the invariants and the timeline read.
+"""Snapshots of the simulated world at one moment, which the actors, the meter and the timeline read.
 
-After every step the world produces a `WorldSnapshot`: pods, traffic, live objects, the head of the output
-branch (`PublishedCommit`), and the earlier events that relax some invariants (`Ledger`).
+After every step the world produces a `WorldSnapshot`: pods, traffic, live objects, and the head of the output
+branch (`PublishedCommit`).
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from fractions import Fraction
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
+from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.cluster.observe.replicas.live import count_replicas
 from gitops_rollout.output.workload_folder import FolderAtCommit
-from gitops_rollout.planner.state.approvals import RolloutApproval
-from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.rollout_file import folder_digest
 from gitops_rollout.planner.strategies.graphs import graph_name_of
@@ -26,9 +24,7 @@ from gitops_rollout.planner.timeline.rows import ReplicaCount
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.preview.simulate.cluster.gateway import POOLS, TrafficSplit, find_route
 from gitops_rollout.preview.simulate.cluster.manifests import KindAndName, Manifest, ManifestCache
-from gitops_rollout.preview.simulate.cluster.routers import AcceptedPolicy, HeldPolicy
-from gitops_rollout.preview.simulate.controllers.protocol import Death, Pod, ReachableWorkers
-from gitops_rollout.preview.simulate.mistakes import Mistake
+from gitops_rollout.preview.simulate.controllers.protocol import Pod
 from gitops_rollout.preview.simulate.repository import Files
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from gitops_rollout.workloads.protocol import Kind
@@ -129,114 +125,6 @@ def read_published_commit(
     return PublishedCommit(contents.commit, contents, capacity, traffic)
 
 
-@dataclass(frozen=True, slots=True)
-class Ledger:
-    """The events of a run so far that invariants depend on, mostly actions of users.
-
-    The flags are the causes of excuses, and are reset when those expire.
-    """
-
-    approved_revisions: frozenset[str] = frozenset()
-    """The revisions that may run: published initially, by a merge, by an automatic step or by hand."""
-    lowest_partitions: Thresholds | None = None
-    """The lowest partitions that any commit has published during the current rollout."""
-    careless_user: bool = False
-    """Whether a user merged a gate whose facts were untrue, or edited or rewound the output branch."""
-    forced_by_deadline: bool = False
-    """Whether a deadline ended a wait for capacity, so that pods may get more traffic than they can carry."""
-    replicas_changed: bool = False
-    """Whether the replica counts have changed, and pods or traffic have yet to follow."""
-    rewound: bool = False
-    """Whether the branch was rewound. A restarted service cannot know what the lost commits held."""
-    highest_seq: int = 0
-    """The highest `seq` that the branch has had."""
-    fully_released: frozenset[str] = frozenset()
-    """The revisions whose partition reached 0 during this rollout.
-
-    The controller may have made such a revision its current one, and then re-creates protected pods from it
-    until another revision is fully rolled out.
-    """
-    approved_rollouts: frozenset[RolloutApproval] = frozenset()
-    """The attempts and policies for which a user merged a gate that approves all steps."""
-    forced_blindly: bool = False
-    """Whether a deadline moved traffic while the service could not see the pods."""
-    candidate_lost_pods: bool = False
-    """Whether traffic went back to stable because a fault took down pods of the candidate, or seemed to."""
-    revived_objects: frozenset[str] = frozenset()
-    """The objects that the retry of an old sync has created although they were no longer published."""
-    drained_blindly: bool = False
-    """Whether a deadline stopped pods while the service could not see the route."""
-    scaled_to_zero: bool = False
-    """Whether users asked for no replicas, and the pods have not come back."""
-    fewest_replicas: Thresholds | None = None
-    """The lowest replica counts since `replicas_changed` was set."""
-    approval_lost: bool = False
-    """Whether a service without a cache has found the cluster ahead of the branch since the last merge."""
-    superseded: bool = False
-    """Whether a newer revision, and no abort, revert or failure, is why the candidate is being removed."""
-    downtime: bool = False
-    """Whether one revision was stopped for the other under `capacity.downtime`, which does not serve yet."""
-    candidate_fails: bool = False
-    """Whether the candidate that is being removed fails most of its requests."""
-    merged_steps: frozenset[tuple[RolloutApproval | None, str]] = frozenset()
-    """The steps that users have approved. A postponed rollout may take them again."""
-    stable_lacks_room: bool = False
-    """Whether an abort found no GPUs for stable beyond those that the candidate's traffic needs."""
-    stable_down: bool = False
-    """Whether the candidate got all traffic because a fault kept stable from serving."""
-    load: int = 0
-    """The replicas that all traffic needs, where a scaler follows that. 0 means those of the old spec."""
-    emergency_stop: EmergencyStop | None = None
-    """The last one that rejected a candidate, with the traffic that it left."""
-
-    def with_scaling(self, before: Thresholds, after: Thresholds) -> Ledger:
-        """Record a change of the replica counts."""
-        known = (after, before, self.fewest_replicas or {})
-        fewest = {name: min(counts[name] for counts in known if name in counts) for name in after}
-        return replace(self, replicas_changed=True, fewest_replicas=fewest)
-
-    def needed_replicas(self, kind: Kind, state: State, revision: str | None = None) -> Thresholds:
-        """Return the workload's size. Where a scaler sets the real counts, the true load caps it."""
-        controls = controls_of(kind, state, revision if kind.parallel is not None else None)
-        counts = kind.counts(controls)
-        if not self.load:
-            return counts
-        scaled = {WHOLE, *observed_counts(controls), *kind.adapter_components(controls)}
-        scaled.update(*state.planned.values())
-        return {name: min(count, self.load) if name in scaled else count for name, count in counts.items()}
-
-
-@dataclass(frozen=True, slots=True)
-class PassContext:
-    """The true circumstances of a pass, whatever the service made of them."""
-
-    mistake: Mistake | None = None
-    written_policy: Policy | None = None
-    """If there is a mistake, the policy that the source has without it."""
-    is_behind_cluster: bool = False
-    """Whether the pass had no cache, and could read a live object that is newer than the branch."""
-    source_text: Object | None = None
-    """The revision in the source, if the pass could read it."""
-    has_command: bool = False
-    is_suspended: bool = False
-    is_only_candidate_up: bool = False
-    """Whether the candidate could serve and stable could not, when the pass's observation was made."""
-    unscaled_specs: tuple[Spec, ...] = ()
-    """The old and the new spec, unless a commit has changed only their replicas."""
-    holds_newest: bool = False
-    """Whether the source has the third revision, which a queue or an earlier pipeline holds."""
-
-
-@dataclass(frozen=True, slots=True)
-class PoolSelection:
-    """The pods that the live pools select, judged by the pods' real labels."""
-
-    ready: Mapping[str, int] = field(default_factory=dict)
-    """The number of ready pods that each revision's pools select."""
-    overlapping_pods: tuple[int, ...] = ()
-    """The UIDs of pods that are selected by pools of different revisions."""
-
-
 @dataclass(frozen=True)
 class WorldSnapshot:
     """The state of the world after step number `tick`. `description` says what `actor` did in it."""
@@ -253,63 +141,24 @@ class WorldSnapshot:
     """The revisions that have each pod template. A component may be identical in several revisions."""
     traffic_split: TrafficSplit
     """The gateway's traffic split."""
-    pools: PoolSelection
     live: Mapping[KindAndName, Manifest]
     programmed_route: Manifest | None
     """The route that is in effect at the gateway."""
-    recovering_templates: frozenset[str]
-    """The templates of pods that a fault took down and that have not recovered."""
-    ledger: Ledger
     components_by_revision: Mapping[str, frozenset[str]]
     """The components of each revision."""
     desired_replicas: Mapping[str, int]
     """The desired replicas of the live objects, by component."""
-    min_available: Mapping[str, int] = field(default_factory=dict)
-    """The minimum number of serving replicas during an update, by component."""
-    deaths: tuple[Death, ...] = field(default=(), repr=False)
-    """The pods that were deleted in this step."""
-    reachable_workers: tuple[ReachableWorkers, ...] = field(default=(), repr=False)
-    """The workers that each router discovers."""
     draining: frozenset[str] = frozenset()
     """The revisions that have requests in flight from an earlier route."""
-    worker_graphs: Mapping[str, str] = field(default_factory=dict)
-    """For each router-only graph ever published, the graph whose workers it uses."""
-    crd_drops_partition: bool = False
-    """Whether the live CRD drops the partition field."""
-    router_policies: Mapping[int, HeldPolicy] = field(default_factory=dict, repr=False)
-    """The policy that each router holds, by pod UID."""
-    accepted_policies: tuple[AcceptedPolicy, ...] = field(default=(), repr=False)
-    """Every policy that a router has accepted so far, in order."""
-    refused: Mapping[Manifest, str] = field(default_factory=dict, repr=False)
-    """The objects whose last apply the API server refused, with the reason."""
-    wedged: bool = False
-    """Whether the controller has stopped reconciling."""
     stray_pods: frozenset[int] = frozenset()
     """The UIDs of pods that the controller re-created from the wrong template, having dropped theirs."""
     _served_cache: dict[tuple[str, str], frozenset[str]] = field(
         default_factory=dict, repr=False, compare=False
     )
-    lost_pods: tuple[Pod, ...] = field(default=(), repr=False)
-    """The pods that a fault took down, until their template has recovered."""
     pending_gpus: Mapping[int, int] = field(default_factory=dict)
     """The GPUs that each replica without a node requests, by UID."""
-
-    @cached_property
-    def is_workload_applied(self) -> bool:
-        """Return whether the live workload objects are those at the head of the output branch."""
-        head = self.head
-        return head is not None and all(
-            self.live.get(manifest.key) is manifest for manifest in head.workloads
-        )
-
-    @property
-    def is_cluster_ahead(self) -> bool:
-        """Return whether a published object is live with a higher `seq` than the branch has reached."""
-        head = self.head
-        if head is None or head.folder.file is None:
-            return False
-        live = (self.live[key] for key in (*head.capacity, *head.traffic) if key in self.live)
-        return any((manifest.seq or 0) > head.folder.file.fence.seq for manifest in live)
+    load: int = 0
+    """See `World.load`."""
 
     @property
     def is_route_applied(self) -> bool:
@@ -323,15 +172,8 @@ class WorldSnapshot:
         return all(pod.ready for pod in self.pods) and existing == Counter(self.desired_replicas)
 
     @property
-    def assured_replicas(self) -> Thresholds:
-        """Return the replica counts that users can expect: the lowest ones while pods follow a scaling."""
-        needed = self.needed_replicas
-        fewest = self.ledger.fewest_replicas or {}
-        return {**needed, **{name: min(count, needed.get(name, count)) for name, count in fewest.items()}}
-
-    @property
     def needed_replicas(self) -> Thresholds:
-        return {} if self.state is None else self.ledger.needed_replicas(self.kind, self.state)
+        return {} if self.state is None else count_needed_replicas(self.kind, self.state, self.load)
 
     def replica_weight(self, revision: str | None, component: str | None) -> Fraction:
         """Return how many of the workload's counted replicas one of a revision's own object stands for."""
@@ -343,13 +185,6 @@ class WorldSnapshot:
             for counts in (self.kind.counts(controls_of(self.kind, state, name)) for name in (None, revision))
         )
         return Fraction(counted, own) if counted and own else Fraction(1)
-
-    def assured_replicas_of(self, revision: str | None) -> Thresholds:
-        """Return `assured_replicas` in a revision's own size."""
-        return {
-            name: count // self.replica_weight(revision, name)
-            for name, count in self.assured_replicas.items()
-        }
 
     def weigh(self, pods: Iterable[Pod]) -> dict[str, Fraction]:
         """Add up the weights of pods by component."""
@@ -365,58 +200,9 @@ class WorldSnapshot:
         counts = self.serving_counts.get(revision or "", {})
         return bool(counts) and all(count.ready for count in counts.values())
 
-    @property
-    def is_only_candidate_up(self) -> bool:
-        """Return whether a fault keeps stable from serving, while the candidate can."""
-        state = self.state
-        if state is None or not self.is_recovering(state.stable):
-            return False
-        stable = [pod for pod in self.pods if pod.ready and state.stable in self.revisions_served_by(pod)]
-        needed = self.components_by_revision.get(state.stable, frozenset())
-        return not needed <= {pod.component for pod in stable} and self.can_serve(state.candidate)
-
-    def added_replicas(self, component: str | None, desired: int) -> int:
-        """Return how many of a component's desired replicas a scaling in progress may have added."""
-        fewest = self.ledger.fewest_replicas or {}
-        return max(0, desired - fewest.get(WHOLE, fewest.get(component or "", desired)))
-
-    def lost_replicas(self, revision: str | None, component: str | None = None) -> int:
-        """Count the replicas that are down through a fault. None stands for any revision or component."""
-        if not self.recovering_templates:
-            return 0
-        # A router also stops serving when it has lost its workers or its policy.
-        routers = [
-            pod
-            for pod in self.pods
-            if not pod.ready
-            and (pod.lacks_workers or pod.uid in self.router_policies)
-            and any(map(self.is_recovering, self.revisions_of(pod)))
-        ]
-        lost = [pod for pod in (*self.lost_pods, *routers) if component in (None, pod.component)]
-        return len({pod.uid for pod in lost if revision is None or revision in self.revisions_served_by(pod)})
-
     @cached_property
     def state(self) -> State | None:
         return self.head.state if self.head is not None else None
-
-    @cached_property
-    def active_revisions(self) -> frozenset[str]:
-        """Return the revisions that may serve: stable, the candidate, and one whose gate was just merged."""
-        state, file = self.state, self.head.folder.file if self.head is not None else None
-        if state is None or file is None:
-            return frozenset()
-        approved = file.approved.revision if file.approved is not None else None
-        return frozenset(
-            revision for revision in (state.stable, state.candidate, approved) if revision is not None
-        )
-
-    @cached_property
-    def routed_component(self) -> str | None:
-        """Return the component that the route sends requests to, or None if the policy names none."""
-        if self.state is None:
-            return None
-        gateway = routing.effective_route(self.state)
-        return gateway.component if gateway is not None else None
 
     @cached_property
     def counts(self) -> Mapping[str, ReplicaCount]:
@@ -474,29 +260,16 @@ class WorldSnapshot:
     def count(self, revision: str | None) -> ReplicaCount:
         return self.counts.get(revision or "", ReplicaCount())
 
-    @property
-    def desired_routed_replicas(self) -> int:
-        """Return the desired replicas of the routed component, or else of the largest one."""
-        routed = (
-            self.desired_replicas.get(self.routed_component) if self.routed_component is not None else None
-        )
-        return max(self.desired_replicas.values(), default=0) if routed is None else routed
 
-    def routed_count(self, revision: str | None) -> ReplicaCount:
-        """Return a revision's replicas of the routed component, or all its replicas if none is named."""
-        parts = self.component_counts.get(revision or "", {})
-        return (
-            self.count(revision)
-            if self.routed_component is None
-            else parts.get(self.routed_component, ReplicaCount())
-        )
-
-    def is_recovering(self, revision: str) -> bool:
-        """Return whether a fault took down pods of a revision that have not all recovered."""
-        return any(
-            revision in self.revisions_by_template.get(made_from, ())
-            for made_from in self.recovering_templates
-        ) or any(revision in self.revisions_served_by(pod) for pod in self.lost_pods)
+def count_needed_replicas(kind: Kind, state: State, load: int, revision: str | None = None) -> Thresholds:
+    """Return the workload's size. Where a scaler sets the real counts, the true load caps it."""
+    controls = controls_of(kind, state, revision if kind.parallel is not None else None)
+    counts = kind.counts(controls)
+    if not load:
+        return counts
+    scaled = {WHOLE, *observed_counts(controls), *kind.adapter_components(controls)}
+    scaled.update(*state.planned.values())
+    return {name: min(count, load) if name in scaled else count for name, count in counts.items()}
 
 
 def sum_counts(counts: Iterable[Mapping[str, int]]) -> dict[str, int]:

@@ -20,7 +20,7 @@ import yaml
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.planner.state.facts import Answer, FactType
-from gitops_rollout.preview.simulate.invariants.liveness import Liveness
+from gitops_rollout.preview.simulate.progress import Progress
 from gitops_rollout.preview.simulate.world import NOON
 from gitops_rollout.setup.proposal.capacity import _fit_step
 from gitops_rollout.setup.proposal.checks import Checks
@@ -74,10 +74,10 @@ class BudgetRollout(Rollout):
         """Yield the snapshots. The simulator's own bound on time does not allow for an extended soak."""
         yield from simulation.begin()
         world = self.world
-        liveness = Liveness(world)
+        progress = Progress(world)
         while world.now < NOON + _GIVE_UP:
             tick = world.tick
-            yield from simulation.take_turns(liveness)
+            yield from simulation.take_turns(progress)
             if world.tick == tick:
                 poll = timedelta(minutes=5 if world.loading.ready_at else 2)
                 world.now = min([world.now + poll, *simulation.list_due_times()])

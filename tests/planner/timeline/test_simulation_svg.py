@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 
 from gitops_rollout.planner.timeline.svg import _axis_marks, _spread_labels, render_timeline_svg
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import SimulationResult, run_simulation
+from gitops_rollout.preview.simulate.run import SimulationResult
+from tests.preview.simulate.judge.runs import run_simulation
 from tests.preview.simulate.support.runs import SCENARIOS
 
 SVG = "{http://www.w3.org/2000/svg}"

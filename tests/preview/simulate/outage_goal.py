@@ -23,10 +23,10 @@ from gitops_rollout.preview.simulate.actors.observer import observe_world
 from gitops_rollout.preview.simulate.cluster.nodes import UNMATCHED_LABEL
 from gitops_rollout.preview.simulate.cluster.scheduler import GpuPool
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
 from gitops_rollout.preview.simulate.mistakes import Mistake
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD
 from gitops_rollout.reconcile import publisher
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.fleet import Fleet, Member
 from tests.preview.simulate.support.needed_minutes import Need, Rounds
@@ -237,7 +237,9 @@ def find_need(member):
     world = member.world
     reached, completed, drained = _list_tries(member)
     need = member.rounds.to_replace(world.evictions)
-    if Excuse.ROOM_TAKEN in world.meter.excused:  # a round that has lost its room is undone and repeated
+    if (
+        Excuse.ROOM_TAKEN in world.monitor.shortfall.excused
+    ):  # a round that has lost its room is undone and repeated
         tries = {
             snapshot.state.attempt
             for snapshot in member.snapshots
@@ -247,7 +249,7 @@ def find_need(member):
             need += member.rounds.to_return(member.rounds.missing, has_failed=False)
     for start, replicas in reached.items():
         revision, _ = start
-        if UNMATCHED_LABEL in repr(world.revision_specs[revision]) and world.scheduler.takes_turns:
+        if UNMATCHED_LABEL in repr(world.monitor.revision_specs[revision]) and world.scheduler.takes_turns:
             continue
         rounds = _find_rounds(member, revision)
         need += rounds.to_reach(replicas)
@@ -261,9 +263,9 @@ def find_need(member):
 def _judge_minutes(member, totals):
     """Compare the lost minutes with the need, and return the failures."""
     world = member.world
-    meter = world.meter
+    meter, excused = world.meter, world.monitor.shortfall.excused
     need = find_need(member)
-    waits = {name: meter.excused.get(name, timedelta()) / _MINUTE for name in _NOT_COUNTED}
+    waits = {name: excused.get(name, timedelta()) / _MINUTE for name in _NOT_COUNTED}
     waited = sum(waits.values())
     outage = meter.outage / _MINUTE
     short = outage + meter.reduced / _MINUTE
@@ -274,7 +276,7 @@ def _judge_minutes(member, totals):
             failures.append(f"{minutes - waited:.0f} minutes of {name}; {allowed}")
     is_good = not (world.faults or world.evictions or member.is_aborted)
     least = 1 - member.rounds.missing_share
-    if Excuse.ROOM_TAKEN in meter.excused and is_good and meter.lowest < least:
+    if Excuse.ROOM_TAKEN in excused and is_good and meter.lowest < least:
         failures.append(f"capacity fell to {meter.lowest}, but one round leaves {least}")
     totals.update({f"minutes not counted, {name}": minutes for name, minutes in waits.items()})
     totals["minutes of outage"] += outage
@@ -289,7 +291,8 @@ def _judge_minutes(member, totals):
 def judge(member, fleet, outcome):
     world = member.world
     failures = [
-        f"{found.invariant.id} at tick {found.tick}: {found.description}" for found in world.violations
+        f"{found.invariant.id} at tick {found.tick}: {found.description}"
+        for found in world.monitor.violations
     ]
     failures += _judge_minutes(member, outcome.totals)
     outcome.totals["workloads"] += 1

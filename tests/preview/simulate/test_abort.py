@@ -18,13 +18,13 @@ from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
 from gitops_rollout.preview.simulate.repository import MAIN
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, THIRD
 from gitops_rollout.reconcile.planning import add_observations
 from gitops_rollout.reconcile.report.revision_rows import build_revision_rows
 from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
 from gitops_rollout.reconcile.report.workload_status import Tense, status_of
 from tests.drawn import LONG
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import (
     abort_at,
     abort_everywhere,
@@ -122,7 +122,7 @@ def test_invariants_catch_an_abort_without_its_safeguard(
     def broken_invariants():
         simulation = start_abort(at_half(*moment), stalled_folder)
         list(simulation._calm())
-        return {violation.invariant.id for violation in simulation.world.violations}
+        return {violation.invariant.id for violation in simulation.world.monitor.violations}
 
     assert broken_invariants() == set()
     monkeypatch.setattr(*safeguard, lambda *_: None)
@@ -229,14 +229,16 @@ def test_immediate_rollback_moves_all_traffic_without_a_merge(monkeypatch, shape
     if (shape, proof) != ("parallel-no-room", "Manual"):
         monkeypatch.setattr(simulation.actors, "merge", lambda: "")
     assert simulation.actors._ordered(Command(CommandKind.ROLLBACK, immediate=True))
-    world.ledger = replace(world.ledger, approved_revisions=world.ledger.approved_revisions | {good})
+    world.monitor.ledger = replace(
+        world.monitor.ledger, approved_revisions=world.monitor.ledger.approved_revisions | {good}
+    )
     world.step("command", "rollback")
     list(simulation._calm())
     snapshot = world.snapshot
     serving = snapshot.traffic_split.revisions or {snapshot.revision_of(pod) for pod in snapshot.pods}
     assert serving == {good}
     assert snapshot.count(good).ready >= 3
-    assert [v for v in world.violations if v.invariant.step_check is not None] == []
+    assert [v for v in world.monitor.violations if v.invariant.step_check is not None] == []
 
 
 def test_rollback_through_its_gate_moves_no_traffic_at_a_deadline(monkeypatch):
@@ -263,7 +265,7 @@ def test_pool_that_a_force_push_brings_back_is_unprotected_before_it_is_removed(
     assert first_pool in world.snapshot.live
     world.source_state = source.state(AFTER)
     list(simulation._calm())
-    assert (world.violations, simulation._unfinished()) == ([], "")
+    assert (world.monitor.violations, simulation._unfinished()) == ([], "")
     assert first_pool not in world.snapshot.live
 
 

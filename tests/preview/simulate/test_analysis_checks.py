@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.planner.state.facts import Answer, FactType, Finding
 from gitops_rollout.preview.simulate.actors.observer import SimulatedObserver
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.runs import SCENARIOS, run
 
 
@@ -17,7 +17,7 @@ def test_failing_candidate_is_rolled_back_and_retried_once_fixed() -> None:
         (moment.state.candidate, moment.state.attempt) for moment in simulation.snapshots() if moment.state
     }
     assert len({attempt for candidate, attempt in tries if candidate}) > 1
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
 
 
 @pytest.mark.slow
@@ -40,4 +40,4 @@ def test_a_candidate_without_data_is_rolled_back_at_the_progress_deadline(monkey
     simulation = prepare_simulation(SCENARIOS["checked"], Faults(), 1)
     *_, last = simulation.snapshots()
     assert "undecided at the progress deadline" in last.state.rejected.said
-    assert (last.state.candidate, simulation.world.violations) == (None, [])
+    assert (last.state.candidate, simulation.world.monitor.violations) == (None, [])

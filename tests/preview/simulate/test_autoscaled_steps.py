@@ -35,16 +35,16 @@ def scale(fleet, groups):
 
     def act():
         world.controller.scale(groups)
-        world.ledger = world.ledger.with_scaling(before, dict.fromkeys(before, groups))
+        world.monitor.ledger = world.monitor.ledger.with_scaling(before, dict.fromkeys(before, groups))
         return "changes the replica count"
 
     member.simulation.disruptions.schedule(timedelta(), "autoscaler", act)
     assert fleet.violations == []
     fleet.run(hours=3 / 60)
     unavoidable = {"requests-find-pods", "replicas-cover-traffic-share"}
-    assert {found.invariant.id for found in world.violations} <= unavoidable
+    assert {found.invariant.id for found in world.monitor.violations} <= unavoidable
     assert not world.snapshot.state.published.has_traffic
-    world.violations.clear()
+    world.monitor.violations.clear()
 
 
 def list_weights(member):

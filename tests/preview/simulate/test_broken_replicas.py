@@ -100,7 +100,7 @@ def assert_return_lacks_one(simulation, react):
         if snapshot.state.candidate is None:
             break
     assert (seen, snapshot.state.stable) == ("S" * len(groups), stable)
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
 
 
 @pytest.mark.parametrize(("groups", "ordinal", "react"), [("CC", 1, abort), ("cC", 0, await_deadline)])

@@ -13,12 +13,15 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.cli.app import app
 from gitops_rollout.preview.simulate.faults import fault_descriptions
-from gitops_rollout.preview.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
 from tests.planner.support.routed import ALL_GATES
+from tests.preview.simulate.judge.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.monitor import Judge
+from tests.preview.simulate.judge.strict import judge_by_default
 from tests.preview.simulate.support.full_cluster import NO_SURGE, SURGE_ONE, gpu_source
 from tests.preview.simulate.support.policies import PLAIN, ROUTED
-from tests.preview.simulate.support.runs import workload
+from tests.preview.simulate.support.role_runs import PAIR, role_source
+from tests.preview.simulate.support.runs import SCENARIOS, workload
 from tests.project.checkout import ROOT
 
 pytestmark = pytest.mark.slow
@@ -76,19 +79,30 @@ def test_docs_list_every_excuse() -> None:
     assert [excuse for excuse in Excuse if f"| `{excuse}` |" not in page] == []
 
 
-def test_verdict_counts_only_the_invariants_and_ticks_that_were_judged(files: Path) -> None:
-    words = ("--faults", "edits", "--seed", "1")
-    run = json.loads(simulate(files, *words, "-o", "json").stdout)
-    text = simulate(files, *words).stdout
-    counts = run["invariants"]["protected-ordinals-stay"]
-    assert counts["excuses"] == {"careless-user": counts["excused"]}
-    assert counts["judged"] + counts["excused"] == run["steps"]
-    assert not run["invariants"].keys() & {"every-component-serves", "partitions-fit", "policy-is-coherent"}
-    assert (
-        f"protected-ordinals-stay: judged {counts['judged']} of {run['steps']} ticks; excused by careless"
-        in text
-    )
-    assert f"Passed: {sum(ticks['judged'] > 0 for ticks in run['invariants'].values())} invariants" in text
+def test_json_has_the_result_and_the_figures(files: Path) -> None:
+    report = json.loads(simulate(files, "-o", "json").stdout)
+    assert report.keys() == {
+        *("fine", "holds", "unfinished", "steps", "seed", "faults", "revisions", "timeline"),
+        *("outageMinutes", "reducedCapacityMinutes", "lowestCapacityPercent", "modelLoads"),
+    }
+    assert (report["fine"], report["holds"], report["unfinished"]) == (True, None, None)
+    assert report["lowestCapacityPercent"] == 75
+
+
+def test_rollout_that_a_careless_user_has_blocked_fails(files: Path) -> None:
+    words = write_source(files, SCENARIOS["roles-main"])
+    result = simulate(files, *words, "--kthena", "main", "--faults", "all", "--seed", "1000002", "-o", "json")
+    report = json.loads(result.stdout)
+    assert (result.exit_code, report["fine"], report["holds"]) == (1, False, None)
+    assert "is not ready to merge" in report["unfinished"]
+
+
+def test_workload_that_the_real_controller_refuses_fails_with_the_refusal(files: Path) -> None:
+    words = write_source(files, role_source(PAIR, ("decode",)))
+    with judge_by_default(Judge):  # the wrong version breaks an invariant on purpose
+        result = simulate(files, *words, "--kthena", "main", "--controller", "v1.0")
+    assert result.exit_code == 1
+    assert "does not finish: the API server refuses the published workload" in " ".join(result.stdout.split())
 
 
 def test_equal_seeds_give_equal_output(files: Path) -> None:
@@ -154,12 +168,17 @@ def test_missing_file_or_unknown_fault_is_a_usage_error(files: Path) -> None:
     assert isinstance(simulate(files, "--faults", "typo").exception, BadSettings)
 
 
-def simulate_with_gpus(files, capacity, *words):
-    source = gpu_source("serving", capacity, replicas=2)
+def write_source(files, source):
+    """Write a simulation's input, and return the options that name its policies."""
     for name, manifest in source.manifests.items():
         (files / f"{name}.yaml").write_bytes(manifest)
-    (files / "policy.yaml").write_bytes(source.attachments["policy.yaml"])
-    return simulate(files, "--policy", str(files / "policy.yaml"), *words)
+    for name, attachment in source.attachments.items():
+        (files / name).write_bytes(attachment)
+    return [f"--policy={files / name}" for name in source.attachments]
+
+
+def simulate_with_gpus(files, capacity, *words):
+    return simulate(files, *write_source(files, gpu_source("serving", capacity, replicas=2)), *words)
 
 
 def test_without_a_spare_gpu_each_replica_takes_one_load(files: Path) -> None:

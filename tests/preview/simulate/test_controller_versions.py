@@ -6,8 +6,8 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.controllers.protocol import DeathCause
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.graph_runs import WHOLE, beta, graph_source
 from tests.preview.simulate.support.policies import PLAIN
 from tests.preview.simulate.support.role_runs import PAIR, role_source
@@ -38,7 +38,7 @@ def roll_through(source: SimulatedSource, *wanted: str) -> Simulation:
 
 
 def violated_invariants(simulation: Simulation) -> set[str]:
-    return {finding.invariant.sentence for finding in simulation.world.violations}
+    return {finding.invariant.sentence for finding in simulation.world.monitor.violations}
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,9 @@ import pytest
 
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.reconcile.guards import selector_overlap
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.full_cluster import play
 from tests.reconcile.support.deployments import deployment, dump
@@ -83,7 +83,7 @@ def test_a_rollout_finishes_without_an_outage_that_the_policy_does_not_accept(wa
 
     first, *_, last = (snapshot for snapshot in play(simulation) if snapshot.state)
 
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
     assert last.state.phase is RolloutPhase.IDLE
     assert last.state.stable != first.state.stable
     assert bool(simulation.world.meter.outage) == size.endswith("downtime")
@@ -123,7 +123,7 @@ def test_two_autoscalers_overlap_only_until_the_candidate_has_its_size(way_in):
     overlap = sum((after.now - before.now for is_pinned, before, after in spans if is_pinned), timedelta())
     assert timedelta() < overlap < timedelta(minutes=5), "a pod loads for forty"
     assert snapshots[-1].state.stable != snapshots[0].state.stable
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
 
 
 def behind_load_balancer():
@@ -142,5 +142,5 @@ def test_a_service_selects_both_revisions_only_while_a_pod_registers(monkeypatch
     snapshots = play(simulation, abort_at)
 
     assert any(service.joining for each in snapshots for service in each.state.followed_services)
-    violated = {violation.invariant.id for violation in simulation.world.violations}
+    violated = {violation.invariant.id for violation in simulation.world.monitor.violations}
     assert ("service-selects-approved" in violated) == bool(violated) == (factor > 1)

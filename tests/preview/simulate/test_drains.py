@@ -11,9 +11,9 @@ from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.actors.pod_faults import PodFaults
 from gitops_rollout.preview.simulate.cluster.scheduler import GRACE_PERIOD
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD, SimulatedSource
 from gitops_rollout.reconcile.report.workload_status import status_of
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support import pickers
 from tests.preview.simulate.support.full_cluster import NO_SURGE, gpu_source
 from tests.preview.simulate.support.graph_runs import CLUSTER, MANAGED_ROUTERS
@@ -94,7 +94,7 @@ def test_prefill_stops_as_soon_as_its_senders_have_ended(name, ending):
 
     assert first.now - began < SOON
     assert GRACE_PERIOD <= last.now - first.now < SOON
-    assert not world.violations
+    assert not world.monitor.violations
 
 
 def test_requests_to_a_terminating_frontend_do_not_hold_the_workers_after_its_end():

@@ -100,7 +100,11 @@ def test_a_quiet_service_finishes_and_keeps_the_record(capacity, replicas):
     for _ in simulation.snapshots():
         simulation.world.faults = Faults(low_traffic=1)
     last = simulation.world.snapshot
-    assert (last.state.candidate, last.state.rejected, simulation.world.violations) == (None, None, [])
+    assert (last.state.candidate, last.state.rejected, simulation.world.monitor.violations) == (
+        None,
+        None,
+        [],
+    )
     assert last.state.quietSteps
 
 
@@ -114,7 +118,7 @@ def test_only_a_candidate_that_fails_most_requests_loses_all_traffic_at_once(fau
         if snapshot.state and snapshot.state.rejected:
             weights.append(snapshot.state.published.traffic_percent)
     assert (weights[0], weights[-1]) == (weight, 0)
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
 
 
 @pytest.mark.parametrize("seed", range(4 if LONG else 1))
@@ -131,7 +135,7 @@ def test_invariants_hold_under_faults(capacity, replicas, spare_replicas, kind, 
     simulation = prepare(gpu_source(kind, capacity, replicas, CHECKED), spare_gpus, faults, seed)
     play(simulation)
     assert [
-        (found.tick, found.invariant.id, found.description) for found in simulation.world.violations
+        (found.tick, found.invariant.id, found.description) for found in simulation.world.monitor.violations
     ] == []
 
 
@@ -145,7 +149,7 @@ def test_stable_returns_if_a_new_commit_follows_a_decline_in_a_downtime():
     assert world.snapshot.state.rejected.why == "declined"
     world.source_state = world.source.state(THIRD)
     assert any(stable in each.serving_counts for each in simulation._calm())
-    assert world.violations == []
+    assert world.monitor.violations == []
 
 
 @pytest.mark.parametrize(

@@ -48,7 +48,7 @@ def sample(shape, proof="Cluster"):
 def test_good_rollout_waits_and_then_finishes(shape):
     for moment in sample(shape):
         world, down, back = lose_git(moment)
-        assert (world.violations, world.ledger.emergency_stop) == ([], None), moment.tick
+        assert (world.monitor.violations, world.monitor.ledger.emergency_stop) == ([], None), moment.tick
         assert (back.head, world.snapshot.state.stable) == (down.head, down.state.offered), moment.tick
 
 
@@ -56,7 +56,7 @@ def test_a_router_policy_that_cannot_be_published_does_not_restart_the_soak():
     moments = moments_of_rollout(sweep_source("in-place-routed", "unattended", "Cluster"))
     moment = next(each for each in moments if each.snapshot.state.published.traffic_percent == 100)
     world, down, _ = lose_git(moment)
-    assert (world.violations, world.snapshot.state.stable) == ([], down.state.offered)
+    assert (world.monitor.violations, world.snapshot.state.stable) == ([], down.state.offered)
 
 
 @pytest.mark.parametrize("cause", ["abort", "manual abort", "check"])
@@ -67,8 +67,8 @@ def test_stop_at_every_moment_is_recorded_and_breaks_no_invariant(shape, cause):
     stops = 0
     for moment in sample(shape, "Manual" if cause == "manual abort" else "Cluster"):
         world, down, _ = lose_git(moment, aborts=cause != "check", fails=cause == "check")
-        assert world.violations == [], moment.tick
-        if world.ledger.emergency_stop:
+        assert world.monitor.violations == [], moment.tick
+        if world.monitor.ledger.emergency_stop:
             stops += 1
             state = world.snapshot.state
             assert (state.stable, state.rejected.revision) == (down.state.stable, down.state.offered), (
@@ -84,7 +84,7 @@ def at_half(shape="parallel-routed"):
 
 def test_failing_candidate_loses_its_traffic_before_git_returns():
     world, _, back = lose_git(at_half(), fails=True)
-    assert (share(back), world.violations) == (0, [])
+    assert (share(back), world.monitor.violations) == (0, [])
 
 
 @pytest.mark.parametrize("proof", ["Cluster", "Manual"])
@@ -92,7 +92,7 @@ def test_failing_candidate_loses_its_traffic_before_git_returns():
 def test_abort_moves_all_traffic_although_the_last_commit_was_never_fetched(shape, proof):
     for moment in sample(shape, proof):
         world, _, back = lose_git(moment, aborts=True, was_fetched=False)
-        assert (share(back), world.violations) == (0, []), moment.tick
+        assert (share(back), world.monitor.violations) == (0, []), moment.tick
 
 
 def test_invariant_catches_a_pass_that_forgets_the_stop(monkeypatch):
@@ -100,7 +100,7 @@ def test_invariant_catches_a_pass_that_forgets_the_stop(monkeypatch):
     monkeypatch.setattr(outage.Outage, "resume", lambda _, inputs, published: (inputs, published))
     monkeypatch.setattr(actions, "is_recorded", lambda *_: True)
     world, _, _ = lose_git(at_half(), aborts=True)
-    assert "emergency-stop-holds" in {violation.invariant.id for violation in world.violations}
+    assert "emergency-stop-holds" in {violation.invariant.id for violation in world.monitor.violations}
 
 
 def test_invariant_catches_a_stop_that_shrinks_stable(monkeypatch):
@@ -111,4 +111,6 @@ def test_invariant_catches_a_stop_that_shrinks_stable(monkeypatch):
     simulation.actors.observer.has_cluster = True
     simulation.disruptions.lose_git(timedelta(), LENGTH, timedelta(), was_fetched=True)
     next(snapshot for snapshot in simulation._calm() if snapshot.description == "Git is back")
-    assert "emergency-stop-keeps-pods" in {found.invariant.id for found in simulation.world.violations}
+    assert "emergency-stop-keeps-pods" in {
+        found.invariant.id for found in simulation.world.monitor.violations
+    }

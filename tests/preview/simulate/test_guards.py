@@ -12,10 +12,10 @@ from gitops_rollout.planner.phases.timing import waits_for_freezes
 from gitops_rollout.preview.simulate.actors import observer
 from gitops_rollout.preview.simulate.actors.surroundings import OBSTACLES
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.reconcile.guards import decide
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.policies import PARALLEL
 from tests.preview.simulate.support.runs import SCENARIOS, run, serving_source, workload
 from tests.reconcile.support.specs import serving
@@ -77,7 +77,7 @@ def test_no_step_begins_under_an_obstacle_and_the_rollout_ends_after_it(
                 if plan.gate_to_open and waits_for_freezes(plan.gate_to_open):
                     assert is_gate_open(plan.gate_to_open, world.branch.refs(GATE_REF_PATTERN))
             checked = rendered
-        assert (world.violations, simulation.unfinished_reason) == ([], "")
+        assert (world.monitor.violations, simulation.unfinished_reason) == ([], "")
         if was_held:
             return
     pytest.fail("the obstacle never met a due gate")

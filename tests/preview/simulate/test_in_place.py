@@ -11,10 +11,11 @@ import pytest
 
 from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants import in_place_checks as laws
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
+from gitops_rollout.preview.simulate.run import Outcome
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.source import AFTER
+from tests.preview.simulate.judge import in_place_checks as laws
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.graph_runs import beta, graph_source
@@ -80,7 +81,7 @@ def test_no_router_idles_while_the_traffic_sync_is_stalled() -> None:
 
     next(each for each in snapshots if each.state.published.has_traffic)
 
-    assert world.violations == []
+    assert world.monitor.violations == []
 
 
 def test_partition_keeps_replicas_on_the_previous_revision() -> None:
@@ -143,7 +144,7 @@ def test_nothing_of_a_candidate_is_published_while_the_field_is_pruned() -> None
     }
     assert len(shown) == 1
     assert shown == {revision for moment in pruned for revision in moment.component_counts}
-    assert (simulation.world.violations, simulation.world.snapshot.crd_drops_partition) == ([], False)
+    assert (simulation.world.monitor.violations, simulation.world.snapshot.crd_drops_partition) == ([], False)
 
 
 def mid_rollout_moment() -> WorldSnapshot:
@@ -182,4 +183,4 @@ def test_source_partition_holds_the_rollout_with_stable_able_to_serve(policy: st
         name: text + (SOURCE_PARTITION if name == AFTER else b"") for name, text in source.manifests.items()
     }
     run = run_simulation(replace(source, manifests=manifests, states={}), Faults())
-    assert (run.violations, "holds" in run.deliberate_hold) == ((), True)
+    assert (run.violations, run.outcome, "holds" in run.reason) == ((), Outcome.HELD, True)

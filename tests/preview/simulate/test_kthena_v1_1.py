@@ -4,8 +4,8 @@ import pytest
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.policies import OBSERVED, PARALLEL, PLAIN, ROUTED
 
 pytestmark = pytest.mark.slow

@@ -1,6 +1,6 @@
 """A revision loses pods in mid-rollout, or stable has lost all of them before."""
 
-from dataclasses import replace
+from dataclasses import astuple, replace
 from datetime import timedelta
 
 import pytest
@@ -9,6 +9,7 @@ from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from gitops_rollout.preview.simulate.actors.pod_faults import PodFaults
+from gitops_rollout.preview.simulate.controllers.kthena_groups import Group
 from gitops_rollout.preview.simulate.faults import Faults
 from tests.preview.simulate.support.full_cluster import LOAD_TIME, NO_SURGE, SURGE_ONE, gpu_source, prepare
 from tests.preview.simulate.support.random_policies import build_source
@@ -43,9 +44,17 @@ def heal(world):
     world.step("outside", "pods recover")
 
 
+class HungGroup(Group):
+    """It has lost readiness without a restart, so the controller still takes it for running."""
+
+    seems_unready = False
+
+
 def hang(world, pods):
     for pod in pods:
-        world.controller._each[pod.graph]._hang(pod.place)
+        controller = world.controller._each[pod.graph]
+        controller.set_ready(pod.uid, ready=False)
+        controller.groups[pod.place] = HungGroup(*astuple(controller.groups[pod.place]))
         world.pods_down |= {pod.uid}
         status = replace(world.pod_statuses[pod.uid], created=world.now - timedelta(hours=1))
         world.pod_statuses = {**world.pod_statuses, pod.uid: status}
@@ -65,9 +74,9 @@ def is_at_half(snapshot):
 def assert_ends_on(simulation, snapshots, revision):
     for _ in snapshots:
         pass
-    simulation.judge_end()
+    simulation.conclude()
     world = simulation.world
-    assert [(found.invariant.id, found.description) for found in world.violations] == []
+    assert [(found.invariant.id, found.description) for found in world.monitor.violations] == []
     assert (world.snapshot.state.stable, world.snapshot.are_pods_ready) == (revision, True)
 
 

@@ -8,7 +8,7 @@ from gitops_rollout.planner.phases.due_gate import next_gate_due
 from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.runs import SCENARIOS
 
 pytestmark = pytest.mark.slow

@@ -37,7 +37,7 @@ def test_newer_commit_finishes_although_one_kind_of_worker_takes_all_spare_gpus(
     else:
         raise AssertionError("stable never shrank to half")
     list(simulation._calm())
-    assert (world.violations, simulation.unfinished_reason) == ([], "")
+    assert (world.monitor.violations, simulation.unfinished_reason) == ([], "")
     assert world.snapshot.state.stable not in (state.stable, state.candidate)
 
 

@@ -15,9 +15,9 @@ from gitops_rollout.preview.simulate.cluster.routers import (
 )
 from gitops_rollout.preview.simulate.controllers.protocol import Pod
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants import router_checks as laws
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
+from tests.preview.simulate.judge import router_checks as laws
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.graph_runs import graph_source
 from tests.preview.simulate.support.runs import run_findings, sample_findings

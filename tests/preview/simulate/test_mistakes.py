@@ -44,7 +44,7 @@ def test_next_version_may_be_committed_at_any_moment(scenario, load_minutes, str
         stable = world.snapshot.state.stable
         assert sweep.violations(world) == {}, moment.tick
         assert running(world) == {stable}, moment.tick
-        assert "0.10.2-third" in str(world.revision_specs[stable]), moment.tick
+        assert "0.10.2-third" in str(world.monitor.revision_specs[stable]), moment.tick
 
 
 @pytest.mark.parametrize("scenario", ["init", "observed"])
@@ -87,7 +87,7 @@ def test_lost_branch_starts_no_unapproved_pod():
     for moment in (finished, *sample("init-once", 8)):
         world = sweep.lose_branch(moment)
         assert sweep.violations(world) == {}, moment.tick
-        assert running(world) <= moment.ledger.approved_revisions, moment.tick
+        assert running(world) <= moment.monitor.ledger.approved_revisions, moment.tick
         assert all(map(world.snapshot.can_serve, world.snapshot.traffic_split.revisions)), moment.tick
 
 
@@ -112,4 +112,4 @@ def test_frequent_commits_and_holds_cut_no_request(seed):
     simulation.chaos_steps = 250
     for _ in simulation.snapshots():
         pass
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []

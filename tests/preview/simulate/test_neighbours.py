@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from gitops_rollout.preview.simulate.cluster.scheduler import GpuPool
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE
 from gitops_rollout.reconcile.guards import turns
 from gitops_rollout.reconcile.report.room_wait import find_room_wait
+from tests.preview.simulate.judge.excuses import Excuse
 from tests.preview.simulate.support.fleet import Fleet, Member
 from tests.preview.simulate.support.full_cluster import LOAD_TIME, prepare
 from tests.preview.simulate.support.random_policies import build_source, with_service_route
@@ -112,7 +112,7 @@ def test_a_canary_returns_the_gpu_of_its_own_stable():
     evict(simulation, 20 * MINUTE)
     end = simulation.world.now + 60 * MINUTE
     next(snapshot for snapshot in simulation._calm() if snapshot.now > end and snapshot.are_pods_ready)
-    assert (simulation.world.meter.capacity, simulation.world.violations) == (1, [])
+    assert (simulation.world.meter.capacity, simulation.world.monitor.violations) == (1, [])
     assert LOAD_TIME < simulation.world.meter.outage < LOAD_TIME + 5 * MINUTE
 
 
@@ -124,7 +124,7 @@ def test_a_canary_that_keeps_the_gpu_is_a_violation(monkeypatch):
     assert [(name, invariant) for name, _, invariant, _ in fleet.violations] == [
         ("resting", "capacity-is-kept")
     ]
-    assert set(resting.world.meter.excused) == {Excuse.MAKING_ROOM}
+    assert set(resting.world.monitor.shortfall.excused) == {Excuse.MAKING_ROOM}
 
 
 def test_a_canary_gives_way_to_an_evicted_recreate_candidate_with_all_traffic():

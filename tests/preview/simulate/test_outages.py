@@ -14,13 +14,13 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.planner.state.inputs import Command, CommandKind
-from gitops_rollout.preview.simulate.cluster.scheduler import GpuPool
+from gitops_rollout.preview.simulate.cluster.scheduler import ForeignPod, GpuPool
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
-from gitops_rollout.preview.simulate.invariants.shortfall import judge_shortfall
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD
 from tests.drawn import LONG, SEED
 from tests.preview.simulate import outage_goal
+from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.shortfall import judge_shortfall
 from tests.preview.simulate.outage_goal import FIRST_MIXED_SEED, FIRST_WIDE_SEED, run_seed
 from tests.preview.simulate.support.fleet import Fleet, Member
 from tests.preview.simulate.support.full_cluster import DOWNTIME, LOAD_TIME, NO_SURGE, gpu_source, prepare
@@ -110,7 +110,7 @@ def test_wait_at_a_header_step_is_not_blamed_on_an_evicted_pod_that_has_returned
     member.wake()
     fleet.run(hours=4)
     assert (world.evictions, world.snapshot.are_pods_ready) == (1, True)
-    assert set(world.meter.excused) == {Excuse.HEADER_STEP}
+    assert set(world.monitor.shortfall.excused) == {Excuse.HEADER_STEP}
 
 
 def start_managed_routers(replicas, spare_gpus):
@@ -256,9 +256,9 @@ def test_an_outsider_is_excused_only_if_it_came_after_the_pod_stopped():
     fleet, member = start(NO_SURGE, 2)
     world = member.world
     fleet.run(hours=1, until=lambda: world.scheduler.pending)
-    fleet.pool.queue_foreign_pod(world.meter.dropped_at - MINUTE, 30 * MINUTE)
+    fleet.pool.queue_foreign_pod(world.monitor.shortfall.dropped_at - MINUTE, 30 * MINUTE)
     fleet.run(hours=0.3)
-    assert (fleet.violations, set(world.meter.excused)) == ([], {Excuse.ROOM_TAKEN})
+    assert (fleet.violations, set(world.monitor.shortfall.excused)) == ([], {Excuse.ROOM_TAKEN})
 
     fleet, member = start(NO_SURGE, 2)
     fleet.run(hours=1, until=lambda: member.world.scheduler.pending)
@@ -271,7 +271,7 @@ def test_an_outsider_is_excused_for_a_day_at_most():
     fleet, member = start(NO_SURGE, 2)
     world = member.world
     fleet.run(hours=1, until=lambda: world.scheduler.pending)
-    fleet.pool.queue_foreign_pod(world.meter.dropped_at - MINUTE, 72 * HOUR)
+    fleet.pool.queue_foreign_pod(world.monitor.shortfall.dropped_at - MINUTE, 72 * HOUR)
     fleet.run(hours=0.3)
     judge_shortfall(world, world.now + 23 * HOUR)
     assert fleet.violations == []
@@ -284,7 +284,7 @@ def test_a_fault_excuses_no_pending_pod_unless_an_outsider_has_its_gpu():
     world = member.world
     fleet.run(hours=1, until=lambda: world.scheduler.pending)
     fleet.pool.free -= 1
-    world.meter = replace(world.meter, is_drop_forced=True)
+    world.monitor.shortfall = replace(world.monitor.shortfall, is_drop_forced=True)
     fleet.run(hours=0.3)
     assert [name for _, _, name, _ in fleet.violations] == ["capacity-is-kept"]
 
@@ -295,11 +295,11 @@ def test_a_reversed_drain_is_timed_from_its_own_start():
     fleet.run(hours=6, until=lambda: world.snapshot.state.published.weight == 100)
     fleet.run(hours=0.4)
     capacity = world.meter.capacity
-    assert world.meter.idle > 20 * MINUTE
+    assert world.monitor.shortfall.idle > 20 * MINUTE
     assert member.simulation.actors._ordered(Command.ABORT)
     member.wake()
     fleet.run(hours=1, until=lambda: [*world.snapshot.traffic_split.plain] == [world.snapshot.state.stable])
-    assert (world.meter.capacity, world.meter.idle) == (capacity, timedelta())
+    assert (world.meter.capacity, world.monitor.shortfall.idle) == (capacity, timedelta())
 
 
 def test_a_step_in_place_stops_no_pod_while_an_outsiders_pod_is_pending():
@@ -360,7 +360,8 @@ def test_a_newer_commit_in_place_frees_no_gpu_for_an_outsider(hours):
 
 def test_a_return_in_place_waits_for_an_outsider_that_only_its_whole_round_would_admit():
     fleet, member = start_half_updated_in_place(6, max_unavailable=2)
-    fleet.pool.queue_foreign_pod(fleet.now, 24 * HOUR, gpus=2)
+    fleet.pool.foreign_pods += (ForeignPod("job", 2, fleet.now, 24 * HOUR),)
+    fleet.pool.advance(fleet.now)
     fleet.run(hours=2)
     assert (fleet.violations, member.world.meter.capacity) == ([], 1)
 
@@ -528,7 +529,7 @@ def test_the_meter_counts_a_downtime_as_one_load():
     list(simulation.snapshots())
     meter = simulation.world.meter
     assert LOAD_TIME < meter.outage < LOAD_TIME + 2 * MINUTE
-    assert (meter.reduced, meter.model_loads, simulation.world.violations) == (timedelta(), 1, [])
+    assert (meter.reduced, meter.model_loads, simulation.world.monitor.violations) == (timedelta(), 1, [])
 
 
 def test_every_policy_field_is_drawn_or_listed_with_a_reason():

@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE
 from tests.cli.shell import run
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.runs import SCENARIOS
 from tests.reconcile.support.services import rollout
 from tests.source.capacity_specs import KINDS, workload
@@ -45,4 +45,4 @@ def test_roles_that_woke_as_a_new_revision_can_get_more_groups():
     for name, groups in ((BEFORE, 0), (AFTER, 1), (AFTER, 2)):
         world.source_state = world.source.state(name, groups)
         list(simulation._calm())
-    assert (world.violations, len(world.pods)) == ([], 2 * pods_per_group)
+    assert (world.monitor.violations, len(world.pods)) == ([], 2 * pods_per_group)

@@ -4,7 +4,7 @@ import pytest
 
 from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.pickers import STRATEGIES, example
 
 pytestmark = pytest.mark.slow
@@ -30,7 +30,7 @@ def fail_picker(monkeypatch, strategy, weight, gateway):
             break
     assert [state.rejected.revision] == [*failed]
     assert snapshot.traffic_split.revisions == {state.stable}
-    return [violation.invariant.id for violation in simulation.world.violations], seconds_with_traffic
+    return [violation.invariant.id for violation in simulation.world.monitor.violations], seconds_with_traffic
 
 
 @STRATEGIES

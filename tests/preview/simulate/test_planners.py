@@ -12,13 +12,13 @@ from gitops_rollout.preview.simulate import engine
 from gitops_rollout.preview.simulate.actors.observer import observe_world
 from gitops_rollout.preview.simulate.cluster.controller_counts import list_adapted, read_applied
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.report.workload_status import status_of
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from tests.cli.shell import run
 from tests.drawn import LONG
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.full_cluster import (
     DOWNTIME,
@@ -227,7 +227,7 @@ def test_workers_that_a_planner_wants_on_a_full_cluster_do_not_stop_the_rounds()
     simulation.world.set_load(8)
     snapshot = run_until(simulation, lambda state: state.stable == candidate)
     assert count_workers(snapshot, candidate) == 4
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
 
 
 def test_stable_is_not_shrunk_below_the_minimum_of_its_planner():
@@ -255,7 +255,7 @@ def test_stable_is_healthy_while_its_planner_restarts():
 def test_first_count_is_kept_under_a_self_healing_sync():
     simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
     settle_at(simulation, 5)
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
     assert_planner_has_its_counts(simulation, 5)
 
 
@@ -264,8 +264,8 @@ def test_simulator_notices_a_count_that_is_not_guarded(monkeypatch):
     simulation = prepare_simulation(planned_source(3, CLUSTER), Faults())
     list(simulation._calm())
     simulation.world.set_load(5)
-    run_until(simulation, lambda _state: simulation.world.violations)
-    assert "from 5 to 3" in simulation.world.violations[0].description
+    run_until(simulation, lambda _state: simulation.world.monitor.violations)
+    assert "from 5 to 3" in simulation.world.monitor.violations[0].description
 
 
 def test_removing_the_planner_returns_the_counts_to_the_source():
@@ -291,7 +291,7 @@ def test_lost_output_branch_resets_no_count(load):
     simulation = prepare_simulation(planned_source(3), Faults())
     settle_at(simulation, load or 3)
     world = lose_branch(simulation.world)
-    assert not world.violations
+    assert not world.monitor.violations
     assert count_workers(world.snapshot, world.snapshot.state.stable) == (load or 3)
 
 
@@ -324,7 +324,7 @@ def run_under_changing_load(name, seed):
 
 @pytest.mark.parametrize(("name", "seed"), sorted({*product(SOURCES, SEEDS), *LOAD_FALLS} - {OVERLOADED}))
 def test_invariants_hold_while_the_load_changes(name, seed):
-    violations = run_under_changing_load(name, seed).world.violations
+    violations = run_under_changing_load(name, seed).world.monitor.violations
     assert [(found.invariant.id, found.description) for found in violations] == []
 
 
@@ -333,10 +333,14 @@ def wait_through_a_peak():
     source, spare_gpus = SOURCES[OVERLOADED[0]]()
     faults = Faults.parse("scaler,orders,lag,skip")
     simulation = prepare_simulation(source, faults, OVERLOADED[1], spare_gpus=spare_gpus)
-    simulation.judge_end = lambda: None  # the run goes on
+    simulation.conclude = lambda: None  # the run goes on
     list(simulation.snapshots())
     world = simulation.world
-    assert (world.ledger.load > 5, world.snapshot.state.lacks_room, world.violations) == (True, True, [])
+    assert (world.monitor.ledger.load > 5, world.snapshot.state.lacks_room, world.monitor.violations) == (
+        True,
+        True,
+        [],
+    )
     return simulation
 
 

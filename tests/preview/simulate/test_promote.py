@@ -11,12 +11,12 @@ from gitops_rollout.planner.state.facts import FactType
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.drawn import LONG
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support import graph_runs, policies
 from tests.preview.simulate.support.runs import workload
 from tests.preview.simulate.support.state_explorer import fork
@@ -137,7 +137,9 @@ def check_promotion(simulation: Simulation, target: str, proof: str) -> None:
         if report and report.gate_from and not is_syncing and not world.services[0].has_pushes:
             break
     state = world.snapshot.state
-    assert [str(found) for found in world.violations if found.invariant.id not in APPROVAL_INVARIANTS] == []
+    assert [
+        str(found) for found in world.monitor.violations if found.invariant.id not in APPROVAL_INVARIANTS
+    ] == []
     assert world.now - start < SOAK / 4
     if target == "complete":
         assert (state.stable, state.offered) == (offered, None)

@@ -10,9 +10,9 @@ import yaml
 
 from gitops_rollout.preview.simulate import engine
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.workloads.dynamograph.planner import planned_components
 from tests.drawn import LONG
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.full_cluster import DOWNTIME, assert_ends_on, prepare
 from tests.preview.simulate.support.graph_runs import CLUSTER
@@ -124,7 +124,7 @@ def test_finishes_and_aborts_while_its_planner_scales_up_and_down(name):
         assert_ends_on(abort, start.state.stable)
         workers = Counter(pod.component for pod in abort.world.pods)
         assert {workers[worker] for worker in planned_components(WORKLOADS[name], {})} == {
-            abort.world.ledger.load
+            abort.world.monitor.ledger.load
         }
 
 

@@ -13,10 +13,10 @@ from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.preview.simulate.controllers.protocol import ReachableWorkers
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants import parallel_checks as laws
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.source import THIRD
+from tests.preview.simulate.judge import parallel_checks as laws
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.dynamo_operator import settled_dynamo
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.graph_runs import (
@@ -54,7 +54,7 @@ def test_three_graphs_have_pods_while_workers_follow_routers(policy: str) -> Non
     assert [*simulation.snapshots()]
     simulation.world.source_state = simulation.world.source.state(THIRD)
     graph_counts = {len({pod.graph for pod in moment.pods}) for moment in simulation._calm()}
-    assert (max(graph_counts), simulation.world.violations, simulation._unfinished()) == (3, [], "")
+    assert (max(graph_counts), simulation.world.monitor.violations, simulation._unfinished()) == (3, [], "")
 
 
 @pytest.mark.law

@@ -9,8 +9,8 @@ import pytest
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.full_cluster import play
 from tests.preview.simulate.support.service_routes import service_source
@@ -89,7 +89,7 @@ def test_an_abort_stops_the_pods_that_open_connections_would_stay_on(name):
     assert stopped.now - left.now < timedelta(minutes=4), "timeouts.drain is ten"
     assert "DRAIN_SKIPPED" in codes
     assert last.state.phase is RolloutPhase.IDLE
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
 
 
 def test_a_revision_that_returns_in_a_new_graph_does_not_reuse_its_retiring_pool():
@@ -103,7 +103,7 @@ def test_a_revision_that_returns_in_a_new_graph_does_not_reuse_its_retiring_pool
 
     assert last.state.stable == retiring.revision
     assert retiring.name not in {pool.name for pool in last.state.routed.pools}
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations
 
 
 def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
@@ -118,7 +118,7 @@ def test_an_abort_just_after_a_scale_up_waits_for_the_pods_of_stable():
     world.step("command", "abort")
     next(each for each in snapshots if each.state.candidate not in each.traffic_split.plain)
 
-    assert not world.violations
+    assert not world.monitor.violations
 
 
 @pytest.mark.parametrize("group", ["consumers", "people", "facts", "pods"])
@@ -151,4 +151,4 @@ def test_a_service_that_cannot_select_both_revisions_switches_in_the_last_step(r
     first = next(each for each in snapshots if each.state.candidate in each.traffic_split.plain)
     assert first.state.published.step == "100pct"
     assert snapshots[-1].state.phase is RolloutPhase.IDLE
-    assert not simulation.world.violations
+    assert not simulation.world.monitor.violations

@@ -7,10 +7,10 @@ from itertools import cycle
 import pytest
 
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.drawn import LONG
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.sweep import (
     POLICY_VARIANTS,
     SHAPES,
@@ -75,12 +75,12 @@ def test_cleanup_at_the_deadline_keeps_the_invariants(shape):
 def test_cleanup_under_faults(shape, faults, seed):
     simulation = prepare_simulation(sweep_source(shape, "cleanup", "Manual"), Faults.parse(faults), seed)
     list(simulation.snapshots())
-    assert (simulation.world.violations, simulation.unfinished_reason) == ([], "")
+    assert (simulation.world.monitor.violations, simulation.unfinished_reason) == ([], "")
 
 
 def test_rollback_to_a_broken_stable_names_the_operator():
     simulation, _ = run_with_faults(sweep_source("groups", "soak"), crash_loop=1, broken_stable=1)
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
     assert status_of(simulation.world.services[0].report).waiting.who == "the cluster's operator"
 
 
@@ -126,4 +126,4 @@ def test_rollback_drains_a_candidate_whose_weight_has_just_fallen_to_zero(shape)
     world.source_state, began = world.source.state(BEFORE), world.now
     removed = [moment.now for moment in simulation._calm() if moment.deaths]
     assert removed[0] - began >= timedelta(minutes=10)
-    assert (world.violations, world.snapshot.state.candidate) == ([], None)
+    assert (world.monitor.violations, world.snapshot.state.candidate) == ([], None)

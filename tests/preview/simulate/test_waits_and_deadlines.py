@@ -7,8 +7,8 @@ import pytest
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.full_cluster import NO_SURGE, play
 from tests.preview.simulate.support.graph_runs import CLUSTER
 from tests.preview.simulate.support.policies import PARALLEL, PARALLEL_ROUTED, ROUTED
@@ -47,7 +47,7 @@ def test_an_abort_without_a_cluster_allows_for_the_startup_probe():
     run = simulation(PARALLEL_ROUTED, TWO_HOURS)
     snapshots = play(run, abort_at=100)
     assert not any(snapshot.ledger.forced_by_deadline for snapshot in snapshots)
-    assert (snapshots[-1].state.candidate, run.world.violations) == (None, [])
+    assert (snapshots[-1].state.candidate, run.world.monitor.violations) == (None, [])
 
 
 @cache
@@ -65,7 +65,7 @@ def outgrow_the_cluster(policy, spare_gpus, replicas):
             run.pool.free += replicas
         assert not snapshot.ledger.forced_by_deadline
     assert (recovered, bool(snapshot.state.stables)) == (True, True)
-    return {violation.invariant.id for violation in run.world.violations}
+    return {violation.invariant.id for violation in run.world.monitor.violations}
 
 
 @pytest.mark.parametrize("spare_gpus", [0, 1])

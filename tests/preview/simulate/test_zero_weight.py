@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.pickers import STRATEGIES, example
 
@@ -19,7 +19,7 @@ def leaving_pools(world, snapshots):
             drained |= route.backends - route.serving_backends
             served = route.serving_backends
     assert len(route.backends) == 1
-    assert not world.violations
+    assert not world.monitor.violations
     return len(dropped), len(drained)
 
 

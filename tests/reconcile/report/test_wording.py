@@ -11,13 +11,13 @@ from gitops_rollout.output.gates.text.step_gates.checklist import _ANY_FACT_TEXT
 from gitops_rollout.planner.state.facts import FactType
 from gitops_rollout.planner.state.model import Rejected
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.reconcile.pending_gate import PendingGate
 from gitops_rollout.reconcile.publisher import build_report
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.report.status_formatter import StatusFormatter
 from gitops_rollout.reconcile.report.workload_status import Tense
 from gitops_rollout.workloads.registry import kind_named
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.sweep import sweep_source
 
 pytestmark = pytest.mark.slow

@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 from datetime import timedelta
 
-from gitops_rollout.preview.simulate.snapshots import sum_counts
 from gitops_rollout.preview.simulate.source_scalers import MAX_LOAD
 from gitops_rollout.preview.simulate.world import World
 
@@ -40,12 +39,7 @@ class Accidents:
             world.set_load(count)
             return f"sees a load of {count} replicas"
         world.controller.scale(count)
-        before = world.snapshot.desired_replicas
-        after = sum_counts(
-            map(world.controller.wanted, world.cluster.of_kind(world.controller.kind).values())
-        )
-        if after != before:
-            world.ledger = world.ledger.with_scaling(before, after)
+        world.monitor.on_autoscale(world)
         return "changes the replica count"
 
     def kill_pod(self) -> str:

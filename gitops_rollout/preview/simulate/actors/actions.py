@@ -4,20 +4,17 @@ An actor is a name and a function: the service, the sync agents, the controller,
 policy clients, the users, or a fault. The function performs one small action and returns a description for
 the timeline, or an empty string if there was nothing to do. Without faults the actors take turns. With faults
 the next one is picked at random, which produces the interleavings that a real cluster could see.
-
-The invariants of a whole pass (one poll-and-reconcile run) are checked here, as the service plans and pushes.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
 from gitops_rollout.api.errors import Refused
-from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.planner.routers.delivery import policy_to_send
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
-from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, LIVE, Answer, Fact, FactType, Observation
+from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, Observation
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.preview.simulate.actors.accidents import Accidents
 from gitops_rollout.preview.simulate.actors.mishaps import Mishaps
@@ -31,29 +28,13 @@ from gitops_rollout.preview.simulate.cluster.manifests import ARGO_PROTECTION
 from gitops_rollout.preview.simulate.cluster.routers import PolicyClient
 from gitops_rollout.preview.simulate.cluster.sync_agent import SyncAgent
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.capacity_checks import (
-    describe_rejection_for_room,
-    must_give_up_capacity,
-)
-from gitops_rollout.preview.simulate.invariants.catalog import SETTLES, WAITS_FOR_ROOM
-from gitops_rollout.preview.simulate.invariants.definition import Invariant
-from gitops_rollout.preview.simulate.invariants.pass_checks import (
-    AFTER_GATE_PUSH,
-    AFTER_PLANNING,
-    WHEN_IDLE,
-    PassCheck,
-    run_pass_checks,
-)
 from gitops_rollout.preview.simulate.mistakes import Mistake
 from gitops_rollout.preview.simulate.repository import MAIN
-from gitops_rollout.preview.simulate.snapshots import PassContext
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.reconcile.guards.stop_marks import is_recorded
-from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 
 type Actor = tuple[str, Callable[[], str]]
-_MAX_CONSECUTIVE_WRITES = 8  # limit on consecutive passes that write although no other actor did anything
 _SOURCE_VARIANTS = (AFTER, BEFORE, THIRD)
 _STRAY_FILES = (Mistake.BROKEN_FILE, Mistake.STRAY_FILE)
 _TYPOS = (Mistake.REFUSED_SPEC, Mistake.REFUSED_POLICY, Mistake.BROKEN_POLICY)
@@ -72,8 +53,6 @@ class Actors:
     policy_clients: list[PolicyClient] = field(init=False)
     accidents: Accidents = field(init=False)
     mishaps: Mishaps = field(init=False)
-    _consecutive_writes: int = 0
-    """Pushes to the output branch since the last idle pass or outside action."""
     _gap_scaling: tuple[int | None, int] | None = None
     """The source's replicas before and while users close gaps in the ordinals."""
 
@@ -168,7 +147,6 @@ class Actors:
             has_pushes = self._begin_pass(
                 service, None, self.observer.observe(), self.observer.outside_systems()
             )
-            self._check_pass(service, has_pushes=has_pushes)
             return "decides" if has_pushes else ""
         return self._push(service)
 
@@ -179,29 +157,9 @@ class Actors:
         observation: Observation,
         outside: OutsideSystems,
     ) -> bool:
-        """Plan a pass, and record its circumstances for the invariants of its commit."""
         world = self.world
-        is_readable = outside.obstacle is not HoldKind.SOURCE_UNREADABLE
-        mistake = world.source_state.mistake if is_readable else None
-        is_behind = not service.has_cache and outside.observer is not None and world.snapshot.is_cluster_ahead
-        spec = world.source_state.desired.spec if is_readable else None
-        state = world.snapshot.state
-        context = PassContext(
-            mistake=mistake,
-            written_policy=world.written_policy if mistake else None,
-            is_behind_cluster=is_behind,
-            source_text=spec.text if spec is not None else None,
-            has_command=command is not None or bool(state and state._has_recorded_abort),
-            is_suspended=is_readable and world.source.edits.suspend,
-            is_only_candidate_up=self.observer.observed.is_only_candidate_up,
-            unscaled_specs=world.unscaled_specs,
-            holds_newest=world.source_state.name == THIRD
-            and outside.obstacle in (HoldKind.QUEUE, HoldKind.ENVIRONMENT),
-        )
         has_pushes = service.begin_pass(world.source_state, world.now, command, observation, outside)
-        world.pass_contexts.update(
-            {update.new: context for update in service.push_queue.waiting if update.new}
-        )
+        world.monitor.on_pass(world, service, command, outside, self.observer.observed)
         return has_pushes
 
     def _push(self, service: SimulatedService) -> str:
@@ -213,62 +171,10 @@ class Actors:
         # A push deletes a gate branch, writes one (which opens the gate), or moves the output branch.
         if update.new is None:
             return "closes a gate"
+        self.world.monitor.on_push(self.world, service, update.ref)
         if update.ref != MAIN:
-            self._run_checks(AFTER_GATE_PUSH, service)
             return f"asks {service.gate_name}"
-        self._consecutive_writes += 1
-        self.record_excuses(service.last_rendered, service.observation)
-        if self.world.scheduler.pool is not None and not self._may_lose_pods:
-            self.world.judge(WAITS_FOR_ROOM, describe_rejection_for_room(self.world))
         return self.world.branch.commits[update.new or ""].subject
-
-    def record_excuses(self, rendered: RenderedPlan | None, seen: Observation) -> None:
-        """Record why a pass moved traffic or stopped pods without proof, and whether it saw the cluster."""
-        codes = {note.code for note in rendered.plan.notes} if rendered is not None else set()
-        ledger = self.world.ledger
-        state = self.world.snapshot.state
-        if "ROLLBACK_DEADLINE" in codes:
-            is_blind = state is None or state.stable not in seen.serving_replicas
-            ledger = replace(
-                ledger, forced_by_deadline=True, forced_blindly=ledger.forced_blindly or is_blind
-            )
-        if codes & {"DRAIN_DEADLINE", "DRAIN_SKIPPED"} and seen.answer_to(LIVE) is Answer.UNKNOWN:
-            ledger = replace(ledger, drained_blindly=True)
-        planned = rendered.state if rendered is not None else None
-        if planned is not None and planned.phase.abandons_candidate:
-            if any(finding.fails_most_requests for finding in seen.findings.values()):
-                ledger = replace(ledger, candidate_fails=True)
-            if must_give_up_capacity(self.world, planned):
-                ledger = replace(ledger, stable_lacks_room=True)
-            if seen.answer_to(Fact(FactType.ROUTABLE, planned.candidate or "")) is not Answer.NO:
-                codes.discard("SHARE_LOWERED")  # an abort also lowers the share of a healthy candidate
-        if self._may_lose_pods and codes & {"SHARE_LOWERED", "BACKEND_UNREACHABLE", "CANDIDATE_UNROUTABLE"}:
-            ledger = replace(ledger, candidate_lost_pods=True)
-        self.world.ledger = ledger
-
-    @property
-    def _may_lose_pods(self) -> bool:
-        faults = self.world.faults
-        loses_pods = faults.pod_fault_rates or faults.pod_deaths or self.world.evictions
-        return bool(loses_pods or faults.router_restarts or faults.flapping)
-
-    def _check_pass(self, service: SimulatedService, *, has_pushes: bool) -> None:
-        """Check the invariants of a pass that was just planned."""
-        self._run_checks(AFTER_PLANNING, service)
-        if not has_pushes:
-            self._consecutive_writes = 0
-            if not self.world.ledger.superseded:  # nothing has failed, so no deadline is wanted
-                self._run_checks(WHEN_IDLE, service)
-        if self._consecutive_writes > _MAX_CONSECUTIVE_WRITES:
-            self.world.judge(SETTLES, f"{self._consecutive_writes} passes in a row wrote a commit")
-            self._consecutive_writes = 0
-        else:
-            self.world.judge(SETTLES)
-
-    def _run_checks(self, checks: Mapping[PassCheck, Invariant], service: SimulatedService) -> None:
-        violations = dict(run_pass_checks(checks, service))
-        for invariant in checks.values():
-            self.world.judge(invariant, violations.get(invariant, ""))
 
     def _agent_name(self, agent: SyncAgent) -> str:
         return agent.folder.rpartition("/")[2]
@@ -280,7 +186,7 @@ class Actors:
             world = self.world
             if agent.paused_for is not None:
                 state = world.snapshot.state
-                if state is None or not (is_recorded(agent.paused_for, state) or world.ledger.rewound):
+                if state is None or not (is_recorded(agent.paused_for, state) or world.is_rewound):
                     return ""
                 agent.end_pause()
                 agent.sync(Faults(), world.rng)
@@ -294,9 +200,9 @@ class Actors:
             if world.faults.retry_old and world.snapshot.head is not None:
                 known = {*world.snapshot.live, *world.snapshot.head.capacity, *world.snapshot.head.traffic}
                 revived = {name for _, name in world.cluster.live.keys() - known}
-                world.ledger = replace(world.ledger, revived_objects=world.ledger.revived_objects | revived)
+                world.revived_objects |= revived
             if not world.cluster.ignores_older_seq and self._has_applied_older_object():
-                self._mark_careless()  # a user has switched off the admission policy that prevents this
+                world.is_tampered = True  # a user has switched off the admission policy that prevents this
             return "is applied"
 
         return sync
@@ -339,7 +245,7 @@ class Actors:
             return f"reads router policy {version}"
         if world.rng.random() < world.faults.paused_puts:
             return ""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         uid, version, _ = client.waiting[0]
         return f"sends router {uid} policy version {version}" if client.put() else f"cannot find router {uid}"
 
@@ -377,7 +283,7 @@ class Actors:
         revived = [
             key
             for key, manifest in world.cluster.live.items()
-            if manifest.object_name in world.ledger.revived_objects
+            if manifest.object_name in world.revived_objects
             and key not in published
             and manifest.is_protected(ARGO_PROTECTION)
         ]
@@ -414,7 +320,7 @@ class Actors:
             return ""
         gate = self.world.rng.choice(gates)
         if reason_not_to_merge(self.world, gate, self.observer.observe_as_reviewer()):
-            self._mark_careless()
+            self.world.is_tampered = True
         return self._merge_gate(gate)
 
     def merge_stale(self) -> str:
@@ -422,16 +328,13 @@ class Actors:
         past_gates = list(self.world.users.seen_gates.values())
         if not past_gates:
             return ""
-        self._mark_careless()
+        self.world.is_tampered = True
         return f"ignores conflicts and {self._merge_gate(self.world.rng.choice(past_gates))}"
 
     def _merge_gate(self, gate: GateBranch) -> str:
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         self.world.users.merge(gate)
         return f"merges {gate.step_name}"
-
-    def _mark_careless(self) -> None:
-        self.world.ledger = replace(self.world.ledger, careless_user=True)
 
     def run_random_command(self) -> str:
         """Run a random command: abort, decline or retry."""
@@ -445,7 +348,7 @@ class Actors:
         self.command_process.crash()  # each command runs in a new process
         if self.command_process.why_refused(world.source_state, world.now, command):
             return ""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         outside = replace(self.observer.outside_systems(), cluster=None, admission=None)
         observation = self.observer.observe() if self.observer.has_cluster else EMPTY_OBSERVATION
         try:
@@ -454,7 +357,7 @@ class Actors:
             return ""
         while self.command_process.has_pushes:
             self.command_process.push()
-        self.record_excuses(self.command_process.last_rendered, self.command_process.observation)
+        world.monitor.on_command(world, self.command_process)
         return str(command.kind)
 
     def abort_deadlock(self) -> str:
@@ -475,7 +378,7 @@ class Actors:
 
     def change_source(self) -> str:
         """Change the source to a random one of the three revisions."""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         self.world.source_state = self.world.source.state(
             self.world.rng.choice(_SOURCE_VARIANTS),
             self.world.source_state.replicas,
@@ -485,7 +388,7 @@ class Actors:
 
     def scale_source(self) -> str:
         """Change the replica count in the source."""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         replicas = self.world.rng.choice((0, 1, 2, 3, 4, 6, 9))
         self.world.source_state = self.world.source.state(
             self.world.source_state.name, replicas, self.world.source_state.mistake
@@ -508,7 +411,7 @@ class Actors:
             self._gap_scaling = (source.replicas, replicas)
         else:
             return ""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         world.source_state = world.source.state(source.name, replicas, source.mistake)
         return f"close gaps in the ordinals with {world.source_state}"
 
@@ -518,7 +421,7 @@ class Actors:
         return f"changes to {self.world.source_state}"
 
     def _toggle_mistake(self, *mistakes: Mistake) -> str:
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         return self.mishaps.toggle_mistake(*mistakes)
 
     def _lose_branch(self) -> str:
@@ -543,11 +446,12 @@ class Actors:
         if description:
             # Manual changes can restore objects with a lower `seq`. To get those applied, the user has to
             # disable the admission policy that rejects them.
-            self._consecutive_writes, self.world.cluster.ignores_older_seq = 0, False
-            self._mark_careless()
+            self.world.cluster.ignores_older_seq = False
+            self.world.monitor.on_input()
+            self.world.is_tampered = True
         return description
 
     def jump_clock(self) -> str:
         """Make the clock jump."""
-        self._consecutive_writes = 0
+        self.world.monitor.on_input()
         return self.accidents.jump_clock()

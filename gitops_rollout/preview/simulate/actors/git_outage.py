@@ -18,7 +18,6 @@ from gitops_rollout.preview.simulate.actors.actions import Actor, Actors
 from gitops_rollout.preview.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.cluster.manifests import Manifest
-from gitops_rollout.preview.simulate.invariants.catalog import STOP_KEEPS_PODS
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.reconcile.guards.live_changes import Effect, LiveChange, Versions, find_live_changes
 from gitops_rollout.reconcile.guards.outage import Outage, Watch
@@ -85,33 +84,24 @@ class GitOutage:
         found = find_live_changes(watch, self._pair_services(watch, target), cluster.live)
         if not found.changes:
             return ""
-        self.actors.record_excuses(target, watch.seen)
-        for change in found.changes:
-            self._apply(change)
+        applied = [self._apply(change) for change in found.changes]
         stop = replace(stop, weight=100 if found.weight is None else found.weight)
         for agent in world.sync_agents:
             if any(_folder_of(change) == agent.folder.rpartition("/")[2] for change in found.changes):
                 agent.paused_for = stop
-        if stop.rejects:
-            world.ledger = replace(world.ledger, emergency_stop=stop)
+        world.monitor.on_emergency_stop(world, watch, stop, applied)
         if found.having(Effect.TRAFFIC):
             return f"lowers the traffic of {stop.revision} to {stop.weight}% without Git"
         return "grows stable without Git" if found.having(Effect.GROWTH) else "marks the rollout as aborted"
 
-    def _apply(self, change: LiveChange) -> None:
+    def _apply(self, change: LiveChange) -> tuple[Manifest, Manifest]:
+        """Change a live object, and return it before and after."""
         world = self.world
         before = world.cluster.live[Manifest(b"", change.live).key]
         value = change.manifest or with_at(before.value, ("metadata", "annotations", MARK), change.mark)
         manifest = world.manifest_cache.read(canonical_bytes(value)) or before
         world.cluster.apply(manifest)
-        if manifest.kind == world.controller.kind:
-            controller = world.controller
-            old, new = (controller.wanted(world.cluster.stored(each)) for each in (before, manifest))
-            is_kept = controller.made_from(before.value) == controller.made_from(manifest.value)
-            is_kept = is_kept and all(new.get(name, 0) >= count for name, count in old.items())
-            world.judge(
-                STOP_KEEPS_PODS, "" if is_kept else f"it replaces or stops pods of {manifest.object_name}"
-            )
+        return before, manifest
 
     def _pair_services(self, watch: Watch, target: RenderedPlan) -> Versions:
         known, planned = map(self.world.users_services, (watch.published.file.state, target.state))

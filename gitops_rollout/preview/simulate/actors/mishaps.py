@@ -22,12 +22,9 @@ class Mishaps:
         world.source_state = world.source.state(state.name, state.replicas, mistake)
         return f"changes to {world.source_state}"
 
-    def restore_backup(self, commit: str | None = None) -> str:
-        """Reset the output branch to a commit, by default a random recent one, and empty the caches."""
-        world = self.world
-        if commit is not None:
-            world.branch.ref_targets[MAIN] = commit
-        elif not world.users.rewind_branch(world.rng):
+    def restore_backup(self) -> str:
+        """Reset the output branch to a random recent commit, and empty the caches."""
+        if not self.world.users.rewind_branch(self.world.rng):
             return ""
         self._empty_caches()
         return "restores a backup of the output branch"

@@ -12,7 +12,7 @@ A fault never turns a fact into a yes. A stale observation is always a complete 
 commit, because facts about one commit say nothing about another.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from random import Random
@@ -39,10 +39,9 @@ from gitops_rollout.planner.state.metric_window import (
 )
 from gitops_rollout.preview.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
 from gitops_rollout.preview.simulate.cluster.api_view import ApiView
-from gitops_rollout.preview.simulate.cluster.manifests import KindAndName, Manifest
-from gitops_rollout.preview.simulate.snapshots import PublishedCommit, WorldSnapshot
+from gitops_rollout.preview.simulate.cluster.manifests import Manifest
+from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.world import World
-from gitops_rollout.workloads.autoscalers.targets import SOURCE_SPEC
 from gitops_rollout.workloads.observation.owner_label import OWNER_LABEL
 
 _REUSE_PERIOD = timedelta(minutes=1)
@@ -93,20 +92,6 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
     observation = ClusterObserver(lambda: ApiView(world)).observation(world.location, published, world.now)
     world.last_observation = inputs, world.now, observation
     return observation
-
-
-def first_out_of_sync(head: PublishedCommit, live: Mapping[KindAndName, Manifest]) -> KindAndName | None:
-    """Return an object that differs between the head and the cluster, or None if they are in sync."""
-    published = {**head.capacity, **head.traffic}
-    outdated = next((key for key, manifest in published.items() if live.get(key) is not manifest), None)
-    return outdated or next(
-        (
-            key
-            for key in live
-            if key not in published and key not in head.pools and SOURCE_SPEC not in live[key].annotations
-        ),
-        None,
-    )
 
 
 _FLAPPING_ANSWERS = (Answer.NO, Answer.UNKNOWN)

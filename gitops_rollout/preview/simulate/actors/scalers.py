@@ -90,7 +90,7 @@ class Scalers:
         world = self.world
         spec = world.source.state(BEFORE).desired.spec
         written = world.source.kind.written_counts(spec.controls) if spec is not None else {}
-        load = world.ledger.load or written.get(component, 1)
+        load = world.load or written.get(component, 1)
         needed = max(1, ceil(load * self._share(manifest) / size))
         return max(needed, self._count(manifest, component)) if self._is_unsettled(manifest) else needed
 

@@ -17,7 +17,7 @@ GRACE_PERIOD = timedelta(seconds=30)
 
 
 @dataclass(frozen=True, slots=True)
-class _ForeignPod:
+class ForeignPod:
     """Another team's job."""
 
     name: str
@@ -39,17 +39,18 @@ class GpuPool:
     """Whether the pods of a replica are placed together. Otherwise one is placed in each turn."""
     schedulers: tuple[Scheduler, ...] = field(default=(), compare=False, repr=False)
     """One for each workload."""
-    foreign_pods: tuple[_ForeignPod, ...] = ()
+    foreign_pods: tuple[ForeignPod, ...] = ()
     node_delay: timedelta | None = None
     """How long a node autoscaler takes to add GPUs for pending pods; None if there is none."""
     node_due: datetime | None = None
     """When the node that it has ordered arrives."""
 
     def queue_foreign_pod(
-        self, now: datetime, duration: timedelta, gpus: int = 1, patience: timedelta | None = None
+        self, now: datetime, duration: timedelta, patience: timedelta | None = None
     ) -> None:
+        """Queue another team's job for one GPU."""
         name = f"job-{now:%d%H%M%S}-{len(self.foreign_pods)}"
-        pod = _ForeignPod(name, gpus, now, duration, now + patience if patience else None)
+        pod = ForeignPod(name, 1, now, duration, now + patience if patience else None)
         self.foreign_pods = (*self.foreign_pods, pod)
         self.advance(now)
 
@@ -126,22 +127,12 @@ class Scheduler:
     partly_placed: dict[int, GpuReplica] = field(default_factory=dict)
     """The pods of pending replicas that have their GPUs already."""
     namespace: str = ""
-    takes_turns: bool = True
-    """False under Manual proof, where the workload is an outsider to the others."""
-    size: int = 0
-    """The GPUs that the old spec held."""
-
-    @property
-    def surplus(self) -> int:
-        """The GPUs that it holds beyond `size`. Negative if it holds fewer."""
-        return sum(replica.gpus for replica in (self.placed | self.partly_placed).values()) - self.size
 
     def limit_to(self, pool: GpuPool, controller: SimulatedController, now: datetime) -> None:
         """Take further GPUs from `pool`. The existing pods have theirs already."""
         self.pool = pool
         pool.schedulers = (*pool.schedulers, self)
         self.placed = self._find_new_replicas(controller, now)
-        self.size = sum(replica.gpus for replica in self.placed.values())
 
     def schedule(self, controller: SimulatedController, now: datetime) -> set[int]:
         """Free the GPUs of stopped pods and place waiting ones. Return the UIDs that were placed."""

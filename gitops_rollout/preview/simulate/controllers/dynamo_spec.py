@@ -23,13 +23,9 @@ from gitops_rollout.workloads.dynamograph.grove import pods_per_node
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.observation.frontend_readiness import FRONTEND_PORT
 from gitops_rollout.workloads.dynamograph.observation.pod_labels import GRAPH_LABEL
-from gitops_rollout.workloads.dynamograph.rendering.parallel import autoscaled_components, dynamo_namespace
+from gitops_rollout.workloads.dynamograph.rendering.parallel import dynamo_namespace
 from gitops_rollout.workloads.dynamograph.rendering.router_only import NAMESPACE_PREFIX_VARIABLE
 from gitops_rollout.workloads.dynamograph.revision.budgets import without_budget
-from gitops_rollout.workloads.dynamograph.revision.controls import (
-    components_with_scaling_adapter,
-    controls_of,
-)
 from gitops_rollout.workloads.dynamograph.revision.update_limits import read_rolling_limits
 from gitops_rollout.workloads.dynamograph.roles import normalize_roles
 from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
@@ -142,17 +138,6 @@ def read_components(graph: GraphManifest, autoscaler_replicas: int | None) -> It
             role_pods=role_pods,
             is_untyped_engine=not has_workers and component.type not in COMPONENT_TYPES,
         )
-
-
-def components_stopped_by_deletion(manifest: Object) -> frozenset[str]:
-    """Return the components that a rollout cannot scale to zero, and that run until their graph is deleted.
-
-    The operator refuses that for an endpoint picker, and an adapter or an unobserved planner owns a count.
-    """
-    pickers = {part.name for part in GraphManifest(manifest).components() if part.type == "epp"}
-    return (
-        autoscaled_components(manifest, {}) | components_with_scaling_adapter(controls_of(manifest)) | pickers
-    )
 
 
 def render_operator_pool(manifest: Object, picker: str, revision: str) -> Object:

@@ -65,12 +65,10 @@ class Group:
     uid: int
     ticks_to_ready: int
     """The number of ticks until it is ready."""
-    is_hung: bool = False
-    """Whether it has lost readiness without a restart, so that the controller still takes it for running."""
 
     @property
     def seems_unready(self) -> bool:
-        return self.ticks_to_ready > 0 and not self.is_hung
+        return self.ticks_to_ready > 0
 
 
 @dataclass
@@ -137,11 +135,7 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
     def set_ready(self, uid: int, *, ready: bool) -> None:
         for ordinal, group in self.groups.items():
             if group.uid == uid:
-                self.groups[ordinal] = replace(group, ticks_to_ready=0 if ready else DOWN, is_hung=False)
-        self._pods = None
-
-    def _hang(self, ordinal: int) -> None:
-        self.groups[ordinal] = replace(self.groups[ordinal], ticks_to_ready=DOWN, is_hung=True)
+                self.groups[ordinal] = replace(group, ticks_to_ready=0 if ready else DOWN)
         self._pods = None
 
     def members(self, pod: Pod) -> list[PodMember]:
@@ -290,7 +284,7 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         for ordinal in worst_last[::-1][: max(0, budget)]:
             group = self.groups[ordinal]
             same_template = group.made_from == desired.template.identifier
-            # Only the hash changed. No rollout caused this restart, so it is excused like a pod death.
+            # Only the hash changed. No rollout caused this restart, so it counts as a pod death.
             if same_template:
                 self._dead[ordinal] = group.made_from
             self._delete(ordinal, DeathCause.RENAMED if same_template else DeathCause.ROLLED)

@@ -350,7 +350,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
         )
         for position in worst_last[::-1][: max(0, budget)]:
             made_from = self.instances[position].made_from
-            # Only the hash changed. No rollout caused this restart, so it is excused like a pod death.
+            # Only the hash changed. No rollout caused this restart, so it counts as a pod death.
             if made_from == role.update_template.identifier:
                 self._dead[position] = made_from
             self._delete(

@@ -8,10 +8,10 @@ from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.planner.state.inputs import Command, CommandKind, Presence
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER
 from tests.planner.support import graphs, parallel_serving
 from tests.planner.support.stage import Stage, groups, steps
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.sweep import SHAPES, sweep_source
 
 pytestmark = pytest.mark.slow
@@ -122,12 +122,14 @@ def test_now_restores_the_previous_stable_under_every_strategy(shape):
     command.begin_pass(world.source_state, world.now, NOW, play.actors.observer.observe())
     while command.has_pushes:
         command.push()
-    world.ledger = replace(world.ledger, careless_user=True)  # the command approves this commit, not a merge
+    world.monitor.ledger = replace(
+        world.monitor.ledger, careless_user=True
+    )  # the command approves this commit, not a merge
     world.step("command", "rollback")
-    world.ledger = replace(world.ledger, careless_user=False)
+    world.monitor.ledger = replace(world.monitor.ledger, careless_user=False)
     assert world.snapshot.state.candidate == previous
     list(play._calm())
-    assert (world.violations, world.snapshot.state.stable, world.snapshot.state.candidate) == (
+    assert (world.monitor.violations, world.snapshot.state.stable, world.snapshot.state.candidate) == (
         [],
         previous,
         None,

@@ -10,8 +10,8 @@ from typer.testing import CliRunner
 from gitops_rollout.cli.app import app
 from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation, run_simulation
 from tests.planner.support.graphs import ALL_GATES
+from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.dynamo_operator import manifest, settled_dynamo, templates_of
 from tests.preview.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, SIZES, alpha, beta, graph_source
 
@@ -50,7 +50,7 @@ def test_traffic_moves_between_the_pools_that_the_operator_creates(proof) -> Non
     pools = NEW_GRAPH.replace("backend: Service", "implementation: istio") + proof
     simulation = prepare_simulation(graph_source(pools, graph_with_picker), Faults())
     snapshots = list(simulation.snapshots())
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
     assert any(list(snapshot.traffic_split.plain.values()) == [0.5, 0.5] for snapshot in snapshots)
     (graph,) = snapshots[-1].state.graphs
     assert [name for kind, name in snapshots[-1].live if kind == "InferencePool"] == [f"{graph.name}-pool"]

@@ -14,9 +14,9 @@ from gitops_rollout.preview.simulate.cluster.manifests import Manifest, Manifest
 from gitops_rollout.preview.simulate.controllers.kthena_roles import KthenaRoles
 from gitops_rollout.preview.simulate.controllers.protocol import DeathCause
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
 from tests.drawn import drawn
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.role_runs import PAIR, ROLE_SCENARIOS, run, workload
 
 pytestmark = pytest.mark.slow
@@ -147,7 +147,7 @@ def test_removed_roles_and_groups_are_deleted_at_once() -> None:
 @pytest.mark.parametrize("name", ROLE_SCENARIOS)
 def test_a_rollout_by_role_ends_and_breaks_nothing(name: str) -> None:
     simulation = run(name)
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
     assert len(simulation.world.snapshot.counts) == 1
 
 
@@ -157,14 +157,14 @@ def test_rollout_restarts_no_pod_of_an_unchanged_role() -> None:
 
 
 def test_partition_left_by_a_third_revision_ends_with_the_rollout() -> None:
-    assert run("decode", "some", 4).world.violations == []
+    assert run("decode", "some", 4).world.monitor.violations == []
 
 
 @pytest.mark.parametrize("group", FAULTS)
 @given(name=st.sampled_from([*ROLE_SCENARIOS]), seed=st.integers(0, 2**32))
 @drawn(3)
 def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str, seed: int) -> None:
-    assert run(name, FAULTS[group], seed).world.violations == []
+    assert run(name, FAULTS[group], seed).world.monitor.violations == []
 
 
 def test_change_of_rollout_strategy_cannot_be_simulated() -> None:

@@ -1,6 +1,5 @@
 """The bounds on time and commits catch a planner that counts its own bookkeeping as progress."""
 
-import json
 from dataclasses import replace
 
 import pytest
@@ -11,7 +10,9 @@ from gitops_rollout.planner import transitions
 from gitops_rollout.planner.phases import timing
 from gitops_rollout.planner.phases.observation import advance, health, soak
 from gitops_rollout.planner.state import clocks
-from gitops_rollout.preview.simulate.invariants.catalog import BOUNDED_COMMITS, BOUNDED_TIME
+from tests.preview.simulate.judge.catalog import BOUNDED_COMMITS, BOUNDED_TIME
+from tests.preview.simulate.judge.monitor import Judge
+from tests.preview.simulate.judge.strict import judge_by_default
 from tests.preview.simulate.support.sweep import run_with_faults, sweep_source
 from tests.project.checkout import ROOT
 
@@ -43,10 +44,11 @@ def simulate_canary(folder, terms="soak: 30m"):
     before, after, policy = specs / "assist.yaml", folder / "after.yaml", folder / "policy.yaml"
     after.write_text(before.read_text().replace("image: ", "image: mirror."))
     policy.write_text(f"{(specs / 'rollout.yaml').read_text()}  proof: Cluster\n  {terms}\n")
-    result = CliRunner().invoke(
-        app, ["simulate", str(before), str(after), "--policy", str(policy), "-o", "json"]
-    )
-    return result.exit_code, {finding["invariant"] for finding in json.loads(result.stdout)["findings"]}
+    judge = Judge()
+    with judge_by_default(lambda: judge):
+        result = CliRunner().invoke(app, ["simulate", str(before), str(after), "--policy", str(policy)])
+    assert judge.coverage.all_ticks
+    return result.exit_code, {violation.invariant.sentence for violation in judge.violations}
 
 
 @pytest.mark.parametrize(
@@ -73,10 +75,10 @@ def test_single_clock_breaks_both_bounds(tmp_path):
 def test_ignored_crash_loop_breaks_the_time_bound(monkeypatch):
     monkeypatch.setattr(health, "reject_unhealthy", lambda *_: None)
     simulation, _ = run_with_faults(sweep_source("groups", "soak"), crash_loop=1)
-    assert [finding.invariant for finding in simulation.world.violations] == [BOUNDED_TIME]
+    assert [finding.invariant for finding in simulation.world.monitor.violations] == [BOUNDED_TIME]
 
 
 def test_stall_that_is_never_reported_breaks_the_time_bound(monkeypatch):
     monkeypatch.setattr(advance, "describe_stuck", lambda *_: "")
     simulation, _ = run_with_faults(sweep_source("groups", "soak"), unknown_facts=1)
-    assert [finding.invariant for finding in simulation.world.violations] == [BOUNDED_TIME]
+    assert [finding.invariant for finding in simulation.world.monitor.violations] == [BOUNDED_TIME]

@@ -8,11 +8,11 @@ import pytest
 from gitops_rollout.preview.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.coverage import Coverage
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse, excuses_of_step
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER
 from tests.drawn import LONG, SEED
+from tests.preview.simulate.judge.coverage import Coverage
+from tests.preview.simulate.judge.excuses import Excuse, excuses_of_step
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.full_cluster import DOWNTIME, NO_SURGE, gpu_source, prepare
 from tests.preview.simulate.support.mistake_sweep import moments, with_traffic
@@ -61,8 +61,8 @@ def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
         for snapshot in simulation.snapshots():
             # After a scale to zero, there is nothing to judge until a pod is ready again.
             is_empty = snapshot.ledger.scaled_to_zero and not any(pod.ready for pod in snapshot.pods)
-            simulation.world.coverage = Coverage() if is_empty else coverage
-        assert simulation.world.violations == [], seed
+            simulation.world.monitor.coverage = Coverage() if is_empty else coverage
+        assert simulation.world.monitor.violations == [], seed
     # A downtime excuses the checks of each request on purpose. The outcome's invariant judges its length.
     names = ["capacity-is-kept", *(() if scenario == "downtime" else SERVING)]
     counts = {name: coverage.with_candidate[name] for name in names if name in coverage.with_candidate}
@@ -83,7 +83,7 @@ def test_scaling_is_forgotten_once_the_pods_have_followed():
         snapshot.assured_replicas["*"] for snapshot in snapshots if snapshot.state.published.weight == 50
     ]
     assert any(snapshot.ledger.replicas_changed for snapshot in snapshots)
-    assert (set(required), world.violations) == ({8}, [])
+    assert (set(required), world.monitor.violations) == ({8}, [])
 
 
 def test_manual_edit_is_excused_only_until_it_is_repaired():
@@ -106,7 +106,7 @@ def test_blind_rollback_is_excused_only_while_stable_loads():
         snapshot for snapshot in simulation._calm() if Excuse.BLIND_ROLLBACK in excuses_of_step(snapshot)
     ]
     assert timedelta(minutes=4) < excused[-1].now - excused[0].now < timedelta(minutes=6)
-    assert simulation.world.violations == []
+    assert simulation.world.monitor.violations == []
 
 
 def test_forced_merge_is_excused_while_pods_of_its_revision_remain():

@@ -9,9 +9,9 @@ from hypothesis import Phase, assume, given
 from hypothesis import strategies as st
 
 from gitops_rollout.preview.simulate.faults import Faults, fault_descriptions
-from gitops_rollout.preview.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from gitops_rollout.preview.simulate.source import AFTER
 from tests.drawn import LONG, SEED, drawn
+from tests.preview.simulate.judge.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
 from tests.preview.simulate.support.fault_groups import FAULT_GROUPS
 from tests.preview.simulate.support.mistake_sweep import finish, moments
 from tests.preview.simulate.support.runs import ALL_SCENARIO_NAMES, run, run_findings, run_seeds
@@ -85,7 +85,7 @@ def test_controller_upgrade_restarting_draining_pods_is_not_a_violation() -> Non
 @pytest.mark.parametrize("seed", [21849153, 103], ids=["zero first", "upgrade first"])
 def test_abort_restores_stable_after_a_controller_upgrade_and_zero_replicas(seed: int) -> None:
     world = run("plain-main", FAULT_GROUPS["cluster"], seed).world
-    assert world.violations == []
+    assert world.monitor.violations == []
     assert {world.snapshot.revision_of(pod) for pod in world.snapshot.pods} == {"rc2fb71d6d5"}
 
 
@@ -206,7 +206,7 @@ def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal()
     for replicas in (6, 1, 4):
         world.source_state = world.source.state(AFTER, replicas)
         finish(world, merges=False)
-    assert world.violations == []
+    assert world.monitor.violations == []
     assert world.snapshot.count(world.snapshot.state.stable).existing >= 3
 
 

@@ -8,9 +8,9 @@ from hypothesis import strategies as st
 
 from gitops_rollout.planner.state.facts import FactType
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD
 from tests.drawn import drawn
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.graph_runs import ADOPTED
 from tests.preview.simulate.support.runs import BASE_SCENARIO_NAMES, SCENARIOS, simulate_until_traffic
 
@@ -38,7 +38,7 @@ def test_rollback_moves_traffic_in_time_despite_unknown_facts(
         if state.candidate not in moment.traffic_split.revisions:
             break
     assert state.candidate not in world.snapshot.traffic_split.revisions
-    assert (world.now - began <= DEADLINE + LIVE, world.violations) == (True, [])
+    assert (world.now - began <= DEADLINE + LIVE, world.monitor.violations) == (True, [])
 
 
 @pytest.mark.parametrize("policy", BASE_SCENARIO_NAMES)
@@ -52,6 +52,6 @@ def test_without_faults_every_rollout_ends_in_stable(policy: str, changes: list[
         for left, _ in enumerate(simulation._calm(), 1):
             if left == moments:
                 break
-    assert (simulation._unfinished(), simulation.world.violations) == ("", [])
+    assert (simulation._unfinished(), simulation.world.monitor.violations) == ("", [])
     stable = simulation.world.snapshot.state.stable if simulation.world.snapshot.state is not None else None
     assert {simulation.world.snapshot.revision_of(pod) for pod in simulation.world.snapshot.pods} == {stable}

@@ -5,8 +5,8 @@ from datetime import timedelta
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.state_explorer import fork, state_key
 
 STALL = timedelta(minutes=35)
@@ -22,7 +22,7 @@ def moments_of_rollout(source):
     for snapshot in simulation._calm():
         if snapshot.state.offered is not None and (key := state_key(world)) not in moments:
             moments[key] = fork(world)
-    assert world.violations == []
+    assert world.monitor.violations == []
     return list(moments.values())
 
 
@@ -42,7 +42,7 @@ def abort_at(moment, stalled_folder=None, **options):
     simulation, stable = start_abort(moment, stalled_folder, **options), moment.snapshot.state.stable
     world = simulation.world
     list(simulation._calm())
-    findings = {violation.invariant.id: violation.description for violation in world.violations}
+    findings = {violation.invariant.id: violation.description for violation in world.monitor.violations}
     if unfinished := simulation._unfinished():
         findings["rollback-ends"] = unfinished
     elif world.snapshot.state.stable != stable and not moment.snapshot.head.has_merged_gate:

@@ -44,7 +44,7 @@ def _run_into_closed_window(_policy):
     simulation = prepare(gpu_source("serving", DOWNTIME, 1), 0)
     simulation.disruptions.close_window(20)
     for _ in simulation.snapshots():
-        if simulation.world.violations:
+        if simulation.world.monitor.violations:
             break
     return simulation.world
 

@@ -9,15 +9,15 @@ from gitops_rollout.planner.state.facts import FactType
 from gitops_rollout.preview.simulate.actors.service import POLL_INTERVAL
 from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.capacity_checks import judge_wait
-from gitops_rollout.preview.simulate.invariants.liveness import Liveness
-from gitops_rollout.preview.simulate.invariants.shortfall import judge_shortfall
+from gitops_rollout.preview.simulate.progress import Progress
 from gitops_rollout.preview.simulate.repository import MAIN
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.reconcile.concurrency import _as_contender
 from gitops_rollout.reconcile.guards import turns
 from gitops_rollout.reconcile.guards.managed_pods import ManagedPods
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
+from tests.preview.simulate.judge.capacity_checks import judge_wait
+from tests.preview.simulate.judge.runs import prepare_simulation
+from tests.preview.simulate.judge.shortfall import judge_shortfall
 from tests.preview.simulate.support.full_cluster import LOAD_TIME
 
 _LONGEST_POLL = timedelta(minutes=15)
@@ -35,7 +35,7 @@ class Member:
         self.key = source.key
         *_, start = self.simulation.begin()
         self.snapshots = [start]
-        self.liveness = Liveness(self.world)
+        self.progress = Progress(self.world)
         self.contender = None
         self.review_time = timedelta()
         """How long a gate is reviewed, from when it first opens."""
@@ -115,7 +115,7 @@ class Member:
         self._is_planning = is_planning
         self.simulation.actors.observer.turn = hold
         self._polled_at = self.world.now
-        snapshots = list(self.simulation.take_turns(self.liveness))
+        snapshots = list(self.simulation.take_turns(self.progress))
         vars(self.world.services[0]).pop("_decide", None)
         self.snapshots += snapshots
         scheduler = self.world.scheduler
@@ -181,7 +181,7 @@ class Fleet:
         return [
             (member.key.name, found.tick, found.invariant.id, found.description)
             for member in self.members
-            for found in member.world.violations
+            for found in member.world.monitor.violations
         ]
 
     def run(self, hours, until=lambda: False):
@@ -230,7 +230,7 @@ class Fleet:
         self.now = max(member.world.now for member in self.members)
         for member in self.members:
             # The actions of the others take time, in which this member's wait goes on.
-            if member._is_idle and member.world.meter.spent and member.world.now < self.now:
+            if member._is_idle and member.world.monitor.shortfall.spent and member.world.now < self.now:
                 judge_shortfall(member.world, self.now, [other.world for other in self.members])
         self._has_acted = any(acted)
         return self._has_acted or not is_planning

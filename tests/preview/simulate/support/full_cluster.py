@@ -8,8 +8,8 @@ import yaml
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.graph_runs import CLUSTER, NEW_GRAPH, beta
 from tests.preview.simulate.support.policies import PARALLEL_ROUTED
 from tests.preview.simulate.support.runs import workload
@@ -70,8 +70,10 @@ def play(simulation, abort_at=None):
 
 
 def assert_ends_on(simulation, revision):
-    simulation.judge_end()
+    simulation.conclude()
     world = simulation.world
-    assert not world.violations, [(found.invariant.id, found.description) for found in world.violations]
+    assert not world.monitor.violations, [
+        (found.invariant.id, found.description) for found in world.monitor.violations
+    ]
     assert world.snapshot.state.stable == revision
     assert world.snapshot.are_pods_ready

@@ -7,6 +7,7 @@ from functools import cache
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.preview.simulate.cluster.model_loading import ModelLoading
 from gitops_rollout.preview.simulate.engine import Simulation
+from gitops_rollout.preview.simulate.repository import MAIN
 from gitops_rollout.preview.simulate.source import AFTER, THIRD
 from tests.preview.simulate.support.abort_sweep import moments_of_rollout, start_abort
 from tests.preview.simulate.support.runs import SCENARIOS
@@ -28,7 +29,7 @@ def with_traffic(scenario, percent):
 
 
 def violations(world):
-    return {violation.invariant.id: violation.description for violation in world.violations}
+    return {violation.invariant.id: violation.description for violation in world.monitor.violations}
 
 
 def finish(world, *, merges=True):
@@ -68,7 +69,9 @@ def restore_backup_after_abort(moment):
     simulation = start_abort(moment)
     world = finish(simulation.world)
     actors = simulation.actors
-    world.step("people", actors._record_manual_change(actors.mishaps.restore_backup(moment.branch.head)))
+    world.branch.ref_targets[MAIN] = moment.branch.head
+    actors.mishaps._empty_caches()
+    world.step("people", actors._record_manual_change("restores a backup of the output branch"))
     return finish(world, merges=False)
 
 

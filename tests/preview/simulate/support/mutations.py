@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.world import World
+from tests.preview.simulate.judge.catalog import INVARIANTS, PASS_AND_RUN_INVARIANTS
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.mistake_sweep import moments
 from tests.preview.simulate.support.runs import SCENARIOS
 
@@ -66,7 +66,7 @@ def invariants_catching(mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> 
 
 
 def _violated(world: World) -> set[str]:
-    return {violation.invariant.sentence for violation in world.violations}
+    return {violation.invariant.sentence for violation in world.monitor.violations}
 
 
 def partition_falls(real: Any) -> Any:

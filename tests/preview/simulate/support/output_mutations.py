@@ -17,7 +17,7 @@ from gitops_rollout.planner.transitions import Transition
 from gitops_rollout.preview.simulate.cluster.routers import SimulatedRouters
 from gitops_rollout.preview.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.full_cluster import play
 from tests.preview.simulate.support.mistake_sweep import finish, with_traffic

@@ -3,8 +3,8 @@
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.policies import PLAIN, ROUTED
 
 _ROLE = """\

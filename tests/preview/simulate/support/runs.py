@@ -3,10 +3,10 @@
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.invariants.definition import Violation
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.drawn import LONG
+from tests.preview.simulate.judge.definition import Violation
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support.graph_runs import POLICIES as GRAPHS
 from tests.preview.simulate.support.graph_runs import beta, graph_source
 from tests.preview.simulate.support.init_runs import INIT_REQUESTS, init_source
@@ -102,22 +102,24 @@ def run(policy: str, faults: str = "none", seed: int = 0, chaos: int = 400) -> S
 
 
 def run_findings(policy: str, faults: str, seed: int) -> list[Violation]:
-    return run(policy, faults, seed).world.violations
+    return run(policy, faults, seed).world.monitor.violations
 
 
 def sample_findings(policy: str, faults: str) -> list[Violation]:
     """Return the violations of one short run, or of two long runs in the long test suite."""
     seeds, chaos = (range(2), 400) if LONG else (range(1), 150)
-    return [finding for seed in seeds for finding in run(policy, faults, seed, chaos).world.violations]
+    return [
+        finding for seed in seeds for finding in run(policy, faults, seed, chaos).world.monitor.violations
+    ]
 
 
 def first_findings(policy: str, faults: str, seed: int) -> list[Violation]:
     """Simulate up to the first step that violates an invariant, and return its violations."""
     simulation = prepare_simulation(SCENARIOS[policy], Faults.parse(faults), seed)
     for _ in simulation.snapshots():
-        if simulation.world.violations:
+        if simulation.world.monitor.violations:
             break
-    return simulation.world.violations
+    return simulation.world.monitor.violations
 
 
 def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:
@@ -126,7 +128,7 @@ def run_seeds(policy: str, faults: str, seeds: range, steps: int) -> int:
     for seed in seeds:
         print(f"{policy}, {faults}, seed {seed}")  # identifies the run if it raises
         simulation = run(policy, faults, seed)
-        broken = [str(finding) for finding in simulation.world.violations]
+        broken = [str(finding) for finding in simulation.world.monitor.violations]
         assert not broken, f"{policy}, {faults}, seed {seed}: {broken}"
         total += simulation.world.tick
         if total >= steps:

@@ -16,10 +16,10 @@ from gitops_rollout.preview.simulate.cluster.manifests import Manifest
 from gitops_rollout.preview.simulate.controllers.per_object import PerObjectController
 from gitops_rollout.preview.simulate.controllers.protocol import admission_check_for
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.snapshots import PublishedCommit
 from gitops_rollout.preview.simulate.source import SimulatedSource
 from gitops_rollout.preview.simulate.world import World
+from tests.preview.simulate.judge.runs import prepare_simulation
 
 _SEQ = re.compile(r"'gitops-rollout.io/seq': '[0-9]+'")
 _STATES_BY_SEAL: dict[str, tuple[str, str]] = {}
@@ -68,8 +68,8 @@ def _once_per_git_state(move: Callable[[Actors], str]) -> Callable[[Actors], str
             did, targets = results[key]
             world.branch.ref_targets = dict(targets)
             return did
-        ledger, did = world.ledger, move(actors)
-        if world.ledger == ledger and not world.violations:
+        ledger, did = world.monitor.ledger, move(actors)
+        if world.monitor.ledger == ledger and not world.monitor.violations:
             results[key] = did, dict(world.branch.ref_targets)
         return did
 
@@ -97,9 +97,9 @@ def explore(
         _, _, world, path = heappop(queue)
         for name, after in _neighbours(world, moves):
             result.steps += 1
-            result.findings += [((*path, name), str(finding)) for finding in after.violations]
+            result.findings += [((*path, name), str(finding)) for finding in after.monitor.violations]
             fingerprint = state_key(after, all_vetoes=all_vetoes)
-            if fingerprint not in seen and not after.violations:
+            if fingerprint not in seen and not after.monitor.violations:
                 seen.add(fingerprint)
                 result.states, result.deepest = result.states + 1, max(result.deepest, len(path) + 1)
                 alike[published := _describe_head(after.snapshot.head)] += 1
@@ -145,7 +145,7 @@ def fork(world: World) -> World:
         world.users, branch=other.branch, location=other.location, merged=[*world.users.merged]
     )
     other.services = [SimulatedService(other.branch, other.location)]
-    other.violations, other.revisions_by_template = [], world.revisions_by_template
+    other.monitor = world.monitor.fork()
     return other
 
 
@@ -187,7 +187,7 @@ def state_key(world: World, *, all_vetoes: bool = True) -> tuple[object, ...]:
         _without_seq(programmed) if programmed is not None else "",
         world.gateway.in_flight,
         world.gateway.draining,
-        repr(replace(world.ledger, highest_seq=0, merged_steps=frozenset())),  # they name attempts
+        repr(replace(world.monitor.ledger, highest_seq=0, merged_steps=frozenset())),  # they name attempts
     )
 
 

@@ -4,8 +4,8 @@ from functools import cache
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.run import prepare_simulation
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from tests.preview.simulate.judge.runs import prepare_simulation
 from tests.preview.simulate.support import graph_runs, policies, role_runs, runs
 
 _GROUPS = runs.workload("a"), runs.workload("b")
@@ -68,8 +68,8 @@ def outcome(source, **rates):
     """Return `promoted`, `rolled back`, or what went wrong."""
     simulation, stable = run_with_faults(source, **rates)
     state = simulation.world.snapshot.state
-    if simulation.world.violations:
-        return str(simulation.world.violations[0])
+    if simulation.world.monitor.violations:
+        return str(simulation.world.monitor.violations[0])
     if state.candidate is not None or state.offered is not None:
         return f"unfinished: {simulation._unfinished()}"
     return "rolled back" if state.stable == stable else "promoted"

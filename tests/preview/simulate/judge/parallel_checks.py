@@ -4,7 +4,7 @@ Replicas and traffic move from the stable revision's graph to that of the candid
 routers borrows the workers of another graph. Replicas are compared per component: a request needs one replica
 of each, so the scarcest component limits capacity.
 
-Checks that take a `CommitChange` run on each commit of the service, and those that take two `WorldSnapshot`s
+Checks that take a `CommitChange` run on each commit of the service, and those that take two `JudgedSnapshot`s
 run after each step. All return a description of the violation, or an empty string.
 """
 
@@ -23,20 +23,21 @@ from gitops_rollout.planner.strategies.own_sizes import controls_of
 from gitops_rollout.planner.strategies.parallel import sizing
 from gitops_rollout.planner.timeline.rows import ReplicaCount
 from gitops_rollout.planner.traffic.route_kinds import route_of
-from gitops_rollout.preview.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.preview.simulate.controllers.protocol import DeathCause
-from gitops_rollout.preview.simulate.invariants.commit_checks import (
+from gitops_rollout.preview.simulate.snapshots import PublishedCommit, count_needed_replicas
+from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
+from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.commit_checks import (
     CommitChange,
     count_step_replicas,
     furthest_allowed_step,
     intended_replicas,
     routed_share,
 )
-from gitops_rollout.preview.simulate.invariants.replica_sizes import count_full_size, weigh_stable_replica
-from gitops_rollout.preview.simulate.invariants.step_checks import aborts_during_outage, format_share
-from gitops_rollout.preview.simulate.snapshots import PublishedCommit, WorldSnapshot
-from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
-from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.deletion import components_stopped_by_deletion
+from tests.preview.simulate.judge.replica_sizes import count_full_size, weigh_stable_replica
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
+from tests.preview.simulate.judge.step_checks import aborts_during_outage, format_share
 
 
 def namespaces_do_not_overlap(change: CommitChange) -> str:
@@ -61,7 +62,8 @@ def replicas_follow_requests(change: CommitChange) -> str:
     before, after = _serving_replicas(change, change.before), _serving_replicas(change, change.after)
     for revision in sorted(before.keys() & after.keys()):
         fewer = [name for name, count in before[revision].items() if after[revision].get(name, 0) < count]
-        counts = by_component(change.ledger.needed_replicas(change.kind, new, revision), before[revision])
+        needed = count_needed_replicas(change.kind, new, change.ledger.load, revision)
+        counts = by_component(needed, before[revision])
         needed = replicas_needed(change.kind, new, _traffic_share(change.before, revision), counts, revision)
         short = [name for name in fewer if after[revision].get(name, 0) < needed.get(name, 0)]
         if short:
@@ -273,7 +275,7 @@ def components_grow_in_proportion(change: CommitChange) -> str:
     return ""
 
 
-def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def routers_keep_to_their_graph(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a router discovers only workers of its own graph, or of the graph it is bound to."""
     foreign = [
         (reach.router, pod)
@@ -288,7 +290,7 @@ def routers_keep_to_their_graph(_before: WorldSnapshot, after: WorldSnapshot) ->
     return f"{router.component} of {router.graph} discovers {worker}"
 
 
-def every_component_serves(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def every_component_serves(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a revision with traffic has at least one ready replica of each component."""
     state, serving_replicas = after.state, after.serving_counts
     if state is None or aborts_during_outage(before, after):
@@ -306,7 +308,7 @@ def every_component_serves(before: WorldSnapshot, after: WorldSnapshot) -> str:
     return ""
 
 
-def _routed_components(snapshot: WorldSnapshot, state: State, revision: str) -> list[str]:
+def _routed_components(snapshot: JudgedSnapshot, state: State, revision: str) -> list[str]:
     """Return the components of a revision that take part in serving the route's requests."""
     group = sizing.routed_group(snapshot.kind, state)
     return sorted(
@@ -314,7 +316,7 @@ def _routed_components(snapshot: WorldSnapshot, state: State, revision: str) -> 
     )
 
 
-def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def components_cover_traffic_share(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that stable and the candidate have enough ready replicas of each component for their traffic."""
     state = after.state
     if state is None or state.candidate is None:
@@ -338,7 +340,7 @@ def components_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot)
     return ""
 
 
-def components_keep_their_floor(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def components_keep_their_floor(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that, during a rollout, stable keeps the replicas that the source's partitions protect."""
     state = after.state
     if state is None or state.candidate is None:
@@ -352,7 +354,7 @@ def components_keep_their_floor(_before: WorldSnapshot, after: WorldSnapshot) ->
     return ""
 
 
-def two_graphs_at_most_have_pods(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def two_graphs_at_most_have_pods(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that at most two graphs have pods, not counting graphs whose workers those two use.
 
     A deleted graph that the retry of an old sync brings back is excused: the service cannot prevent that.
@@ -365,7 +367,7 @@ def two_graphs_at_most_have_pods(_before: WorldSnapshot, after: WorldSnapshot) -
     return "" if at_most_two else f"{', '.join(sorted(graphs))} have pods"
 
 
-def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def routers_have_their_workers(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a graph stays live as long as a router pod of another graph uses its workers."""
     live = {name for kind, name in after.live if kind == after.kind.kind}
     lost = [
@@ -376,7 +378,7 @@ def routers_have_their_workers(_before: WorldSnapshot, after: WorldSnapshot) -> 
     return f"{lost[0]} uses the workers of the missing graph {after.worker_graphs[lost[0]]}" if lost else ""
 
 
-def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def nothing_is_changed_in_place(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no pod is replaced by a rolling update: a new revision gets a new graph."""
     keeps_name = after.kind.parallel is not None and after.kind.parallel.keeps_name()
     # Without a rollout file, only the object's own update limits show the strategy.
@@ -386,7 +388,7 @@ def nothing_is_changed_in_place(_before: WorldSnapshot, after: WorldSnapshot) ->
     return f"{rolled[0].component} of {rolled[0].graph} gets a rolling update" if rolled else ""
 
 
-def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def graph_outlives_its_requests(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a graph stays live while it receives traffic or has requests in flight."""
     state, live = after.state, {name for kind, name in after.live if kind == after.kind.kind}
     if state is None:
@@ -401,7 +403,7 @@ def graph_outlives_its_requests(_before: WorldSnapshot, after: WorldSnapshot) ->
     return f"{gone[0]} was removed while it had traffic or requests in flight" if gone else ""
 
 
-def desired_replicas_serve(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def desired_replicas_serve(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that, without a route, both revisions together keep the desired replicas less maxUnavailable.
 
     A rollback is exempt when `capacity` has no room for both revisions: it has to remove the candidate first,

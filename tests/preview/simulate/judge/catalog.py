@@ -1,6 +1,6 @@
 """The catalog of all invariants, and the functions that check them after a commit or a step.
 
-An entry ties an ID and a sentence for users to a check function and to the workloads that it applies to. The
+An entry ties an ID and a sentence to a check function and to the workloads that it applies to. The
 docstring of each check function states its rule in full. To add an invariant, write its check, list it here
 and add its ID to docs/internals/simulator.md.
 """
@@ -8,13 +8,14 @@ and add its ID to docs/internals/simulator.md.
 from collections.abc import Iterator
 
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.preview.simulate.invariants import commit_checks as commits
-from gitops_rollout.preview.simulate.invariants import in_place_checks as in_place
-from gitops_rollout.preview.simulate.invariants import parallel_checks, step_checks, unattended_checks
-from gitops_rollout.preview.simulate.invariants import router_checks as routers
-from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
-from gitops_rollout.preview.simulate.invariants.coverage import Coverage
-from gitops_rollout.preview.simulate.invariants.definition import (
+from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge import commit_checks as commits
+from tests.preview.simulate.judge import in_place_checks as in_place
+from tests.preview.simulate.judge import parallel_checks, step_checks, unattended_checks
+from tests.preview.simulate.judge import router_checks as routers
+from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.coverage import Coverage
+from tests.preview.simulate.judge.definition import (
     Invariant,
     Violation,
     is_parallel,
@@ -22,9 +23,8 @@ from gitops_rollout.preview.simulate.invariants.definition import (
     uses_component_partitions,
     uses_ordinals,
 )
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse, excuses_of_commit, excuses_of_step
-from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
-from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.excuses import Excuse, excuses_of_commit, excuses_of_step
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 PARALLEL_INVARIANTS = (
     Invariant(
@@ -549,7 +549,7 @@ PASS_AND_RUN_INVARIANTS = (
 )
 """The invariants of a whole pass or a whole run.
 
-They have no check function here: the actors, the engine, the world and `Liveness` report them.
+They have no check function here: the `Judge` checks them as their events arrive.
 """
 
 
@@ -568,7 +568,7 @@ def check_commit(tick: int, change: CommitChange, coverage: Coverage | None = No
 
 
 def check_step(
-    before: WorldSnapshot, after: WorldSnapshot, coverage: Coverage | None = None
+    before: JudgedSnapshot, after: JudgedSnapshot, coverage: Coverage | None = None
 ) -> Iterator[Violation]:
     """Yield the violations after a step."""
     present = excuses_of_step(after)

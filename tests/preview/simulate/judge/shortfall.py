@@ -14,12 +14,12 @@ from gitops_rollout.planner.state.gate import current_step
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.preview.simulate.actors.service import POLL_INTERVAL
-from gitops_rollout.preview.simulate.capacity_meter import is_removing_failure
-from gitops_rollout.preview.simulate.invariants.catalog import KEEPS_CAPACITY
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
-from gitops_rollout.preview.simulate.invariants.step_checks import format_share
-from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.world import World
+from tests.preview.simulate.judge.catalog import KEEPS_CAPACITY
+from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.shortfall_clock import is_removing_failure
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
+from tests.preview.simulate.judge.step_checks import format_share
 
 _HAND_OVER = 2 * POLL_INTERVAL
 _LONGEST_STALL = timedelta(minutes=60)
@@ -29,60 +29,62 @@ _LONGEST_ABSENCE = timedelta(minutes=1440)
 
 def judge_shortfall(world: World, until: datetime, fleet: Sequence[World] = ()) -> None:
     """Judge a wait from now to `until`, in which nothing changes. `fleet` shares its pipeline and pool."""
-    meter = world.meter
+    judge, capacity = world.monitor, world.meter.capacity
+    clock = judge.shortfall
     state = world.snapshot.state
     if state is None:
         return
-    if meter.capacity >= 1 or world.loading.ready_at or world.scheduler.terminating:
-        world.meter = replace(meter, idle=timedelta(), spent={})
-        if meter.capacity < 1 and world.scheduler.pending and _has_outsider_come(world):
+    if capacity >= 1 or world.loading.ready_at or world.scheduler.terminating:
+        judge.shortfall = replace(clock, idle=timedelta(), spent={})
+        if capacity < 1 and world.scheduler.pending and _has_outsider_come(world):
             # A pod that still waits for the outsider's GPUs is ready that much later than those which load.
-            lost = meter.excused.get(Excuse.ROOM_TAKEN, timedelta()) + (until - world.now)
-            world.meter = replace(world.meter, excused={**meter.excused, Excuse.ROOM_TAKEN: lost})
-        world.judge(KEEPS_CAPACITY)
+            lost = clock.excused.get(Excuse.ROOM_TAKEN, timedelta()) + (until - world.now)
+            judge.shortfall = replace(judge.shortfall, excused={**clock.excused, Excuse.ROOM_TAKEN: lost})
+        judge.judge(world, KEEPS_CAPACITY)
         return
     wait = until - world.now
     for excuse, left in _find_time_left(world, state, fleet).items():
         uncounted = _find_uncounted(world, state, excuse, wait)
         part = min(wait, left + uncounted)
         wait -= part
-        meter = replace(
-            meter,
-            excused={**meter.excused, excuse: meter.excused.get(excuse, timedelta()) + part},
-            spent={**meter.spent, excuse: meter.spent.get(excuse, timedelta()) + part - uncounted},
+        clock = replace(
+            clock,
+            excused={**clock.excused, excuse: clock.excused.get(excuse, timedelta()) + part},
+            spent={**clock.spent, excuse: clock.spent.get(excuse, timedelta()) + part - uncounted},
         )
         if not wait:
-            world.meter = meter
-            world.judge(KEEPS_CAPACITY, excuses=(excuse,))
+            judge.shortfall = clock
+            judge.judge(world, KEEPS_CAPACITY, excuses=(excuse,))
             return
-    world.meter = replace(meter, idle=meter.idle + wait)
+    judge.shortfall = replace(clock, idle=clock.idle + wait)
     allowed = _allowed_wait(world.snapshot, state)
     violation = ""
-    if meter.idle <= allowed < world.meter.idle:
-        serving = f"only {format_share(meter.capacity)} serves" if meter.capacity else "nothing serves"
+    if clock.idle <= allowed < judge.shortfall.idle:
+        serving = f"only {format_share(capacity)} serves" if capacity else "nothing serves"
         violation = f"{serving} for over {allowed // timedelta(minutes=1)} minutes, and no pod loads or stops"
-        world.ledger = replace(world.ledger, downtime=False)
-    world.judge(KEEPS_CAPACITY, violation)
+        judge.ledger = replace(judge.ledger, downtime=False)
+    judge.judge(world, KEEPS_CAPACITY, violation)
 
 
 def judge_standstill(world: World) -> None:
     """Judge a state in which nothing is due. Only a wait for a person or another team excuses it."""
-    spent = world.meter.spent
-    world.meter = replace(world.meter, spent={})
+    judge = world.monitor
+    spent = judge.shortfall.spent
+    judge.shortfall = replace(judge.shortfall, spent={})
     judge_shortfall(world, world.now + _LONGEST_ABSENCE)
-    world.meter = replace(world.meter, spent=spent)  # that time does not pass
+    judge.shortfall = replace(judge.shortfall, spent=spent)  # that time does not pass
 
 
-def find_urgent_poll(world: World) -> datetime | None:
-    """Return the next poll at the real interval, if a rarer one could be mistaken for an idle service."""
+def is_poll_urgent(world: World) -> bool:
+    """Return whether a poll at more than the real interval could be mistaken for an idle service."""
     state = world.snapshot.state
     if state is None or world.meter.capacity >= 1 or world.loading.ready_at:
-        return None
-    is_counting = world.meter.idle <= _allowed_wait(world.snapshot, state)
-    return world.now + POLL_INTERVAL if is_counting and not _find_time_left(world, state, ()) else None
+        return False
+    is_counting = world.monitor.shortfall.idle <= _allowed_wait(world.snapshot, state)
+    return is_counting and not _find_time_left(world, state, ())
 
 
-def _allowed_wait(snapshot: WorldSnapshot, state: State) -> timedelta:
+def _allowed_wait(snapshot: JudgedSnapshot, state: State) -> timedelta:
     """Return the time of a hand-over, plus that for which the policy keeps ready pods without traffic."""
     policy = state.accepted.parsed_policy
     seconds = 2 * policy.timeouts.settle
@@ -110,7 +112,7 @@ def _find_uncounted(world: World, state: State, excuse: Excuse, wait: timedelta)
 def _find_time_left(world: World, state: State, fleet: Sequence[World]) -> dict[Excuse, timedelta]:
     left = {}
     for excuse, limit in _find_excuses(world, state, fleet or (world,)):
-        spent = world.meter.spent.get(excuse, timedelta())
+        spent = world.monitor.shortfall.spent.get(excuse, timedelta())
         if spent < limit:
             left[excuse] = limit - spent
     return left
@@ -123,7 +125,7 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
     is_blind = policy.proof is Proof.MANUAL
     soaks = timedelta(seconds=sum(step.soak for step in policy.steps))
     holders = _find_holders(world, fleet)
-    if world.ledger.careless_user:
+    if world.monitor.ledger.careless_user:
         yield Excuse.CARELESS_USER, _LONGEST_ABSENCE
     if not all(map(_is_synced, (snapshot, *holders))):
         yield Excuse.SYNC_BEHIND, _LONGEST_STALL
@@ -135,7 +137,7 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
         yield Excuse.ABORT, _time_to_withdraw(snapshot) + timedelta(seconds=state.timeouts.rollback)
     if _is_header_step(snapshot, state):
         yield Excuse.HEADER_STEP, _LONGEST_ABSENCE + soaks
-    is_hurt = snapshot.recovering_templates or snapshot.stray_pods or world.ledger.candidate_lost_pods
+    is_hurt = snapshot.recovering_templates or snapshot.stray_pods or world.monitor.ledger.candidate_lost_pods
     unready = {pod.uid for pod in snapshot.pods if not pod.ready}
     lacks_only_room = bool(world.scheduler.pending) and unready.isdisjoint(world.scheduler.placed)
     if is_hurt and not lacks_only_room and (is_blind or not _could_candidate_take_over(snapshot, state)):
@@ -144,7 +146,7 @@ def _find_excuses(world: World, state: State, fleet: Sequence[World]) -> Iterato
         yield Excuse.AWAITS_MERGE, _LONGEST_ABSENCE
 
 
-def _is_synced(snapshot: WorldSnapshot) -> bool:
+def _is_synced(snapshot: JudgedSnapshot) -> bool:
     """Return whether the cluster has the published workload, its route and the route's other objects."""
     head = snapshot.head
     has_pools = head is not None and all(
@@ -155,11 +157,11 @@ def _is_synced(snapshot: WorldSnapshot) -> bool:
     return has_pools and snapshot.is_workload_applied and snapshot.is_route_applied
 
 
-def _find_holders(world: World, fleet: Sequence[World]) -> list[WorldSnapshot]:
+def _find_holders(world: World, fleet: Sequence[World]) -> list[JudgedSnapshot]:
     """Return the pipeline's other rollouts whose surplus GPUs would reach a replica that a fault took."""
     scheduler = world.scheduler
     pool = scheduler.pool
-    if pool is None or not world.meter.is_drop_forced or not world.may_list_nodes:
+    if pool is None or not world.monitor.shortfall.is_drop_forced or not world.may_list_nodes:
         return []
     others = [other for other in fleet if other is not world and other.scheduler.takes_turns]
     holders = [other for other in others if other.scheduler.surplus > 0]
@@ -170,7 +172,7 @@ def _find_holders(world: World, fleet: Sequence[World]) -> list[WorldSnapshot]:
     return [holder.snapshot for holder in holders] if fits and scheduler.surplus < 0 else []
 
 
-def _time_to_withdraw(snapshot: WorldSnapshot) -> timedelta:
+def _time_to_withdraw(snapshot: JudgedSnapshot) -> timedelta:
     """Return the time to take a revision's traffic and stop its pods. A graph drains twice."""
     if snapshot.state is None:
         return _HAND_OVER
@@ -179,7 +181,7 @@ def _time_to_withdraw(snapshot: WorldSnapshot) -> timedelta:
     return _HAND_OVER + timedelta(seconds=seconds)
 
 
-def _is_header_step(snapshot: WorldSnapshot, state: State) -> bool:
+def _is_header_step(snapshot: JudgedSnapshot, state: State) -> bool:
     """Return whether the candidate's pods are all ready, and their step gives them no weight."""
     step = current_step(snapshot.kind, state)
     has_no_weight = step is not None and step.traffic is not None and step.traffic.weight == 0
@@ -190,19 +192,21 @@ def _is_header_step(snapshot: WorldSnapshot, state: State) -> bool:
 def _has_outsider_come(world: World) -> bool:
     """Return whether an outsider holds GPUs that the service could not foresee when the capacity fell."""
     pool = world.scheduler.pool
-    dropped_at = world.meter.dropped_at
+    dropped_at = world.monitor.shortfall.dropped_at
     if pool is None or dropped_at is None:
         return False
     created = [pod.created for pod in pool.foreign_pods if pod.ends_at is not None]
-    if world.meter.is_drop_forced:  # an older pending pod gets any GPU that a canary frees
+    if world.monitor.shortfall.is_drop_forced:  # an older pending pod gets any GPU that a canary frees
         created += [pod.created for pod in pool.foreign_pods if pod.created <= dropped_at]
     for scheduler in pool.schedulers:
         if not scheduler.takes_turns:
             created += [replica.created for replica in scheduler.placed.values()]
-    return any(world.meter.is_drop_forced or time >= dropped_at - POLL_INTERVAL for time in created)
+    return any(
+        world.monitor.shortfall.is_drop_forced or time >= dropped_at - POLL_INTERVAL for time in created
+    )
 
 
-def _could_candidate_take_over(snapshot: WorldSnapshot, state: State) -> bool:
+def _could_candidate_take_over(snapshot: JudgedSnapshot, state: State) -> bool:
     """Return whether stable gets traffic without any ready pod, beside a healthy candidate that has some."""
     routed = snapshot.traffic_split.plain
     return (

@@ -44,12 +44,14 @@ from gitops_rollout.preview.simulate.cluster.controller_counts import (
 )
 from gitops_rollout.preview.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.preview.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
-from gitops_rollout.preview.simulate.invariants.replica_sizes import weigh_stable_replica
-from gitops_rollout.preview.simulate.snapshots import Ledger, PassContext, PublishedCommit, WorldSnapshot
+from gitops_rollout.preview.simulate.snapshots import PublishedCommit
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.routes.gateway_api.lint import lint_route
 from gitops_rollout.workloads.routes.gateway_api.schema.inferencepool import pool_problems
+from tests.preview.simulate.judge.ledger import Ledger, PassContext
+from tests.preview.simulate.judge.replica_sizes import weigh_stable_replica
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 
 @dataclass(frozen=True)
@@ -68,7 +70,7 @@ class CommitChange:
     ledger: Ledger
     """The history of the run up to the parent commit."""
     context: PassContext = field(default_factory=PassContext)
-    cluster: WorldSnapshot | None = None
+    cluster: JudgedSnapshot | None = None
     """The world just before the commit."""
 
     @cached_property

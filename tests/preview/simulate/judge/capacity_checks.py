@@ -13,12 +13,12 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.timeline.rows import ReplicaCount
-from gitops_rollout.preview.simulate.capacity_meter import is_removing_failure
-from gitops_rollout.preview.simulate.invariants.catalog import FREES_GPUS, KEEPS_TO_CAPACITY, USES_STABLE
-from gitops_rollout.preview.simulate.invariants.excuses import excuses_of_step
-from gitops_rollout.preview.simulate.invariants.step_checks import format_share
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
+from tests.preview.simulate.judge.catalog import FREES_GPUS, KEEPS_TO_CAPACITY, USES_STABLE
+from tests.preview.simulate.judge.excuses import excuses_of_step
+from tests.preview.simulate.judge.shortfall_clock import is_removing_failure
+from tests.preview.simulate.judge.step_checks import format_share
 
 _REACTION_TIME = timedelta(minutes=5)
 """The time in which the service must notice that stable gets no room."""
@@ -41,7 +41,7 @@ def judge_wait(world: World) -> None:
     for invariant, check in checks.items():
         if invariant.applies_to(snapshot.kind):
             excuses = invariant.accepted_excuses(excuses_of_step(snapshot))
-            world.judge(invariant, check(world, state), tuple(excuses))
+            world.monitor.judge(world, invariant, check(world, state), tuple(excuses))
 
 
 def _desired(world: World, state: State, component: str) -> int:

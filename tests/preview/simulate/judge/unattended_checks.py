@@ -12,14 +12,15 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from gitops_rollout.planner.strategies.own_sizes import stable_counts
-from gitops_rollout.preview.simulate.invariants.commit_checks import (
+from gitops_rollout.preview.simulate.snapshots import PublishedCommit
+from tests.preview.simulate.judge.commit_checks import (
     CommitChange,
     replaces_dead_stable,
     routed_share,
 )
-from gitops_rollout.preview.simulate.invariants.parallel_checks import by_component, replicas_needed
-from gitops_rollout.preview.simulate.invariants.replica_sizes import weigh_stable_replica
-from gitops_rollout.preview.simulate.snapshots import PublishedCommit, WorldSnapshot
+from tests.preview.simulate.judge.parallel_checks import by_component, replicas_needed
+from tests.preview.simulate.judge.replica_sizes import weigh_stable_replica
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 
 def doubt_holds_rollout(change: CommitChange) -> str:
@@ -157,7 +158,7 @@ def new_commit_is_no_emergency(change: CommitChange) -> str:
     return ""
 
 
-def _can_stable_carry(change: CommitChange, cluster: WorldSnapshot, state: State) -> bool:
+def _can_stable_carry(change: CommitChange, cluster: JudgedSnapshot, state: State) -> bool:
     serving = cluster.serving_counts.get(state.stable, {})
     counts = by_component(stable_counts(change.kind, state), serving)
     needed = replicas_needed(
@@ -202,7 +203,7 @@ def _replicas(change: CommitChange, commit: PublishedCommit, revision: str | Non
     )
 
 
-def _is_only_one_serving(cluster: WorldSnapshot, revision: str | None, other: str | None) -> bool:
+def _is_only_one_serving(cluster: JudgedSnapshot, revision: str | None, other: str | None) -> bool:
     return (
         cluster.can_serve(revision)
         and not cluster.can_serve(other)
@@ -210,7 +211,7 @@ def _is_only_one_serving(cluster: WorldSnapshot, revision: str | None, other: st
     )
 
 
-def emergency_stop_holds(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def emergency_stop_holds(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     stop, state = after.ledger.emergency_stop, after.state
     if stop is None or state is None or state.attempt != stop.attempt:
         return ""

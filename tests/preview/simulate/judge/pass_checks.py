@@ -7,7 +7,7 @@ Each check inspects the last plan of a `SimulatedService` and returns a descript
 empty string. The tables at the end group the checks by when they run.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 
 from gitops_rollout.api.policy.policy import Step
@@ -22,17 +22,17 @@ from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.preview.simulate.actors.review import facts_required_for_repair
 from gitops_rollout.preview.simulate.actors.service import SimulatedService
-from gitops_rollout.preview.simulate.invariants.catalog import (
+from gitops_rollout.preview.simulate.repository import MAIN
+from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.catalog import (
     CHECKED,
     KEEPS_TO_STEP,
     PROVEN,
     ROLLBACK_ENDS,
     SOAKS,
 )
-from gitops_rollout.preview.simulate.invariants.commit_checks import count_step_replicas, uses_cluster_proof
-from gitops_rollout.preview.simulate.invariants.definition import Invariant
-from gitops_rollout.preview.simulate.repository import MAIN
-from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.commit_checks import count_step_replicas, uses_cluster_proof
+from tests.preview.simulate.judge.definition import Invariant
 
 
 def gate_opens_when_proven(service: SimulatedService) -> str:
@@ -209,13 +209,3 @@ AFTER_GATE_PUSH: Mapping[PassCheck, Invariant] = {
 """The checks that run when a gate is pushed."""
 WHEN_IDLE: Mapping[PassCheck, Invariant] = {rollback_has_deadline: ROLLBACK_ENDS}
 """The checks that run after a pass that has nothing to push."""
-
-
-def run_pass_checks(
-    checks: Mapping[PassCheck, Invariant], service: SimulatedService
-) -> Iterator[tuple[Invariant, str]]:
-    """Run the checks and yield each violated invariant with its description."""
-    for check, invariant in checks.items():
-        description = check(service)
-        if description:
-            yield invariant, description

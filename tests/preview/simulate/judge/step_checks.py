@@ -22,21 +22,21 @@ from gitops_rollout.planner.strategies.own_sizes import stable_counts
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.preview.simulate.cluster.gateway import NOWHERE, Shares
-from gitops_rollout.preview.simulate.controllers.dynamo_spec import components_stopped_by_deletion
 from gitops_rollout.preview.simulate.controllers.protocol import DeathCause, Pod
-from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.workloads.values import read_count
+from tests.preview.simulate.judge.deletion import components_stopped_by_deletion
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 _REACTION_TIME = timedelta(minutes=1)
 
 
-def nothing_runs_before_its_gate(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def nothing_runs_before_its_gate(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that every pod belongs to an approved revision."""
     early = [pod for pod in after.pods if not after.revisions_of(pod) & after.ledger.approved_revisions]
     return f"{after.revision_of(early[0])} runs without an approval" if early else ""
 
 
-def protected_ordinals_stay(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def protected_ordinals_stay(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no ordinal below the lowest published partition runs the candidate.
 
     Pods that Kthena re-created after dropping their revision are excused: the service cannot prevent that.
@@ -55,7 +55,7 @@ def protected_ordinals_stay(_before: WorldSnapshot, after: WorldSnapshot) -> str
     return f"ordinal {wrong[0].place} runs {state.candidate} despite partition {lowest}" if wrong else ""
 
 
-def _partition_of(snapshot: WorldSnapshot, lowest: Thresholds, component: str) -> int:
+def _partition_of(snapshot: JudgedSnapshot, lowest: Thresholds, component: str) -> int:
     partition = lowest.get(WHOLE, lowest.get(component, 0))
     policy = snapshot.head.policy if snapshot.head is not None else None
     if WHOLE in lowest and policy is not None and policy.replicas_from is ReplicasFrom.CLUSTER:
@@ -63,7 +63,7 @@ def _partition_of(snapshot: WorldSnapshot, lowest: Thresholds, component: str) -
     return partition
 
 
-def stable_is_restarted_by_steps_only(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def stable_is_restarted_by_steps_only(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that an update replaces a stable pod only if a published partition has released it."""
     state, lowest = before.state, after.ledger.lowest_partitions
     if state is None:
@@ -84,13 +84,13 @@ def stable_is_restarted_by_steps_only(before: WorldSnapshot, after: WorldSnapsho
     return f"a pod of stable {state.stable} is restarted (ordinal {wrong[0].place})" if wrong else ""
 
 
-def at_most_two_revisions_get_traffic(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def at_most_two_revisions_get_traffic(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that at most two revisions receive traffic."""
     revisions = after.traffic_split.revisions - {NOWHERE}
     return f"{', '.join(sorted(revisions))} all receive traffic" if len(revisions) > 2 else ""
 
 
-def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def abandoned_revision_never_grows(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that an abandoned revision gains no replicas.
 
     Growth is excused while the sync lags, and when the retry of an old sync brings back an object that is no
@@ -111,13 +111,13 @@ def abandoned_revision_never_grows(before: WorldSnapshot, after: WorldSnapshot) 
     return f"the abandoned revision {grown[0]} gains replicas" if grown else ""
 
 
-def _is_published(snapshot: WorldSnapshot, revision: str) -> bool:
+def _is_published(snapshot: JudgedSnapshot, revision: str) -> bool:
     """Return whether a revision has an object on the branch. Always true for single-object strategies."""
     graph = snapshot.state.graph(revision) if snapshot.state is not None else None
     return snapshot.kind.parallel is None or (graph is not None and graph.stage != "named")
 
 
-def aborts_during_outage(before: WorldSnapshot, after: WorldSnapshot) -> bool:
+def aborts_during_outage(before: JudgedSnapshot, after: JudgedSnapshot) -> bool:
     """Return whether an abort has no revision that serves, so that no route would be better than another.
 
     The tick in which the outage begins is judged as usual, and `capacity-is-kept` judges its length.
@@ -129,7 +129,7 @@ def aborts_during_outage(before: WorldSnapshot, after: WorldSnapshot) -> bool:
     return not any(snapshot.can_serve(revision) for snapshot in (before, after) for revision in revisions)
 
 
-def requests_find_pods(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def requests_find_pods(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that every revision with traffic has a pool that selects a ready pod."""
     if aborts_during_outage(before, after):
         return ""
@@ -140,7 +140,7 @@ def requests_find_pods(before: WorldSnapshot, after: WorldSnapshot) -> str:
     return ""
 
 
-def _describe_unserved(snapshot: WorldSnapshot, shares: Shares) -> str:
+def _describe_unserved(snapshot: JudgedSnapshot, shares: Shares) -> str:
     for revision, share in shares.items():
         if revision == NOWHERE:
             return f"{format_share(share)} of the traffic goes to a pool that does not exist"
@@ -156,7 +156,7 @@ def format_share(share: Fraction) -> str:
     return f"{round(float(share) * 100)} %"
 
 
-def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def replicas_cover_traffic_share(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that the candidate's share of traffic does not exceed its share of ready replicas."""
     state = after.state
     if state is None or state.candidate is None:
@@ -176,18 +176,18 @@ def replicas_cover_traffic_share(_before: WorldSnapshot, after: WorldSnapshot) -
     return f"{format_share(share)} of the traffic goes to {ready} of {desired} replicas"
 
 
-def _routed_replicas(snapshot: WorldSnapshot, revision: str) -> int:
+def _routed_replicas(snapshot: JudgedSnapshot, revision: str) -> int:
     """Return a revision's replicas of the routed component that are ready, or that a fault took down."""
     return snapshot.routed_count(revision).ready + snapshot.lost_replicas(revision, snapshot.routed_component)
 
 
-def _assured_routed_replicas(snapshot: WorldSnapshot) -> int:
+def _assured_routed_replicas(snapshot: JudgedSnapshot) -> int:
     """Return the desired replicas of the routed component, or the fewest of a scaling in progress."""
     desired = snapshot.desired_routed_replicas
     return desired - snapshot.added_replicas(snapshot.routed_component, desired)
 
 
-def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def traffic_returns_to_restored_stable(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that an abort returns all traffic only to a stable with half of the replicas, or at its deadline.
 
     It may return sooner if that lowers the load on the candidate's pods without exceeding it on stable's.
@@ -208,7 +208,7 @@ def traffic_returns_to_restored_stable(before: WorldSnapshot, after: WorldSnapsh
     return f"all traffic returns to {ready} of {desired} replicas"
 
 
-def _partition_multiplier(snapshot: WorldSnapshot, state: State) -> int:
+def _partition_multiplier(snapshot: JudgedSnapshot, state: State) -> int:
     """Return how many times a partition applies: once per group if roles roll separately, else once."""
     kind, controls = snapshot.kind, state.accepted.controls
     if kind.parallel is not None or not kind.by_component(controls):
@@ -216,7 +216,7 @@ def _partition_multiplier(snapshot: WorldSnapshot, state: State) -> int:
     return max(1, snapshot.desired_routed_replicas // (routing.serving_split(kind, state).total or 1))
 
 
-def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def stable_keeps_protected_replicas(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that stable keeps the ready replicas that the partition protects, unless they died or are
     starting.
 
@@ -243,7 +243,7 @@ def stable_keeps_protected_replicas(_before: WorldSnapshot, after: WorldSnapshot
     return f"only {ready} of {protected} protected stable replicas are ready"
 
 
-def service_selects_approved_revisions(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def service_selects_approved_revisions(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check by the pods' labels that a Service route leads only to the revisions that have a weight."""
     state = after.state
     if state is None or not route_of(state).selects_pods or not after.is_route_applied:
@@ -256,7 +256,7 @@ def service_selects_approved_revisions(_before: WorldSnapshot, after: WorldSnaps
     return f"the Service selects {others[0]}, which has no weight" if others else ""
 
 
-def _may_overlap(before: WorldSnapshot, after: WorldSnapshot, state: State) -> bool:
+def _may_overlap(before: JudgedSnapshot, after: JudgedSnapshot, state: State) -> bool:
     """Return whether a Service may still be waiting for the revision that has joined it.
 
     The wait counts from the sync, which may stall. So this bounds the idle time with the selector live.
@@ -273,12 +273,12 @@ def _may_overlap(before: WorldSnapshot, after: WorldSnapshot, state: State) -> b
     return seconds > 0 and not is_overdue
 
 
-def pools_do_not_overlap(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def pools_do_not_overlap(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no pod is selected by the pools of two revisions."""
     return f"{after.pools.overlapping_pods} are selected by two pools" if after.pools.overlapping_pods else ""
 
 
-def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def stable_is_all_that_runs(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no pod of another revision is left when a revision becomes stable."""
     old, new = before.state, after.state
     if old is None or new is None or old.stable == new.stable:
@@ -290,7 +290,7 @@ def stable_is_all_that_runs(before: WorldSnapshot, after: WorldSnapshot) -> str:
     return f"{new.stable} becomes stable while {after.revision_of(others[0])} still runs" if others else ""
 
 
-def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
+def _goes_with_its_graph(snapshot: JudgedSnapshot, pod: Pod) -> bool:
     """Return whether only the deletion of its graph can stop a pod, and that deletion is published."""
     graph = snapshot.live.get((snapshot.kind.kind, pod.graph))
     if graph is None or snapshot.head is None or graph.key in snapshot.head.capacity:
@@ -298,7 +298,7 @@ def _goes_with_its_graph(snapshot: WorldSnapshot, pod: Pod) -> bool:
     return pod.component in components_stopped_by_deletion(graph.value)
 
 
-def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def nothing_in_flight_is_cut(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no pod is deleted while its revision has requests in flight from an earlier route.
 
     A pod of a single object, of a replaced or postponed revision, or one that users scale away may stop
@@ -333,14 +333,14 @@ def nothing_in_flight_is_cut(before: WorldSnapshot, after: WorldSnapshot) -> str
     return f"pods of {cut[0]} are deleted while it has requests in flight" if cut else ""
 
 
-def published_workload_is_admitted(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def published_workload_is_admitted(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that the API server accepts the published workload. A refused rollback would have no effect."""
     published = after.head.workloads if after.head is not None else ()
     refused = [after.refused[manifest] for manifest in published if manifest in after.refused]
     return f"the API server refuses the published workload: {refused[0]}" if refused else ""
 
 
-def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def update_respects_max_unavailable(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that an update deletes no ready pod if that violates maxUnavailable.
 
     Pod deaths are excused. So is a generation that Dynamo's managed update abandons: the operator deletes it
@@ -373,13 +373,13 @@ def update_respects_max_unavailable(before: WorldSnapshot, after: WorldSnapshot)
     )
 
 
-def controller_is_not_wedged(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def controller_is_not_wedged(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that no published spec wedges the controller."""
     stuck = "the controller cannot rewrite its ControllerRevision, so it creates no more groups"
     return stuck if after.wedged else ""
 
 
-def workers_are_of_one_revision(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def workers_are_of_one_revision(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that the workers which can serve one request together have a revision in common."""
     for reach in after.reachable_workers:
         for workers in reach.worker_sets:

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from gitops_rollout.preview.simulate.invariants.definition import Invariant
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
+from tests.preview.simulate.judge.definition import Invariant
+from tests.preview.simulate.judge.excuses import Excuse
 
 
 @dataclass(slots=True)

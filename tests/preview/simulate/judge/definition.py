@@ -6,10 +6,10 @@ The predicates take a `Kind`, the adapter for a workload's Kubernetes kind under
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
-from gitops_rollout.preview.simulate.invariants.excuses import Excuse
-from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.workloads.protocol import Kind
+from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.excuses import Excuse
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 
 def any_strategy(_kind: Kind) -> bool:
@@ -49,10 +49,10 @@ class Invariant:
     id: str
     """A short name, printed before the sentence and listed in docs/internals/simulator.md."""
     sentence: str
-    """The property, as it is shown to users."""
+    """The property, as a failed test shows it."""
     commit_check: Callable[[CommitChange], str] | None = None
     """Checks a commit of the service."""
-    step_check: Callable[[WorldSnapshot, WorldSnapshot], str] | None = None
+    step_check: Callable[[JudgedSnapshot, JudgedSnapshot], str] | None = None
     """Checks a simulation step, given the snapshots before and after it."""
     needs_careful_users: bool = False
     """Whether it holds only while users verify a pull request's preconditions before they merge it, and do

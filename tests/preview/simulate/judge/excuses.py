@@ -1,6 +1,6 @@
 """The events that suspend an invariant because the service cannot prevent their effect, and when each ends.
 
-An actor or a commit records the cause in the `Ledger`. `expire_excuses` removes it once the cluster has got
+The `Judge` records the cause in the `Ledger`. `expire_excuses` removes it once the cluster has got
 over it. The catalog lists the excuses that each invariant accepts.
 """
 
@@ -9,8 +9,9 @@ from enum import StrEnum
 
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
-from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
-from gitops_rollout.preview.simulate.snapshots import Ledger, WorldSnapshot
+from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.ledger import Ledger
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 
 class Excuse(StrEnum):
@@ -38,7 +39,7 @@ class Excuse(StrEnum):
     MAKING_ROOM = "making-room"
 
 
-def excuses_of_step(snapshot: WorldSnapshot) -> set[Excuse]:
+def excuses_of_step(snapshot: JudgedSnapshot) -> set[Excuse]:
     ledger = snapshot.ledger
     causes = {
         Excuse.CARELESS_USER: ledger.careless_user,
@@ -69,7 +70,7 @@ def excuses_of_commit(change: CommitChange) -> set[Excuse]:
     return {excuse for excuse, applies in causes.items() if applies}
 
 
-def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_service_idle: bool) -> Ledger:
+def expire_excuses(snapshot: JudgedSnapshot, *, is_controller_current: bool, is_service_idle: bool) -> Ledger:
     """Return the snapshot's ledger without the deadlines and scalings that the cluster has got over."""
     state = snapshot.state
     if state is None:
@@ -100,12 +101,12 @@ def expire_excuses(snapshot: WorldSnapshot, *, is_controller_current: bool, is_s
     )
 
 
-def _serves_again(snapshot: WorldSnapshot) -> bool:
+def _serves_again(snapshot: JudgedSnapshot) -> bool:
     can_serve = all(map(snapshot.can_serve, snapshot.traffic_split.revisions))
     return can_serve and snapshot.is_route_applied and any(pod.ready for pod in snapshot.pods)
 
 
-def _track_dead_stable(snapshot: WorldSnapshot, state: State) -> Ledger:
+def _track_dead_stable(snapshot: JudgedSnapshot, state: State) -> Ledger:
     ledger = snapshot.ledger
     if state.published.diverted and snapshot.is_recovering(state.stable):
         return replace(ledger, stable_down=True)
@@ -127,5 +128,5 @@ def _expire_overload(ledger: Ledger, state: State, *, is_service_idle: bool) -> 
     return ledger
 
 
-def _has_unrouted_requests(snapshot: WorldSnapshot) -> bool:
+def _has_unrouted_requests(snapshot: JudgedSnapshot) -> bool:
     return bool(snapshot.draining - snapshot.traffic_split.revisions)

@@ -3,7 +3,7 @@
 A binding is the policy's entry for the routers of one revision. A contract is the users' declaration that two
 roles (its "edge") are compatible across revisions.
 
-Checks that take a `CommitChange` run on each commit of the service, and those that take two `WorldSnapshot`s
+Checks that take a `CommitChange` run on each commit of the service, and those that take two `JudgedSnapshot`s
 run after each step. All return a description of the violation, or an empty string.
 """
 
@@ -16,8 +16,9 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.router_bindings import ROUTER_POLICY_PATH
 from gitops_rollout.preview.simulate.cluster.routers import HeldPolicy
 from gitops_rollout.preview.simulate.controllers.protocol import Pod
-from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
-from gitops_rollout.preview.simulate.snapshots import PublishedCommit, WorldSnapshot
+from gitops_rollout.preview.simulate.snapshots import PublishedCommit
+from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 _ROUTER_ROLES, _WORKER_ROLES = ("router", "frontend", "epp"), ("worker", "prefill", "decode")
 
@@ -86,7 +87,7 @@ def _contract_covers(edge: set[str], first: str, second: str) -> bool:
     return edge == ends
 
 
-def serving_routers_acknowledged(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def serving_routers_acknowledged(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a router serves only after accepting a policy for its revision since it last started."""
     served = after.traffic_split.revisions
     for pod, policy, revision in _routers_with_policies(after):
@@ -95,7 +96,7 @@ def serving_routers_acknowledged(_before: WorldSnapshot, after: WorldSnapshot) -
     return ""
 
 
-def _routers_with_policies(snapshot: WorldSnapshot) -> Iterator[tuple[Pod, HeldPolicy, str]]:
+def _routers_with_policies(snapshot: JudgedSnapshot) -> Iterator[tuple[Pod, HeldPolicy, str]]:
     for pod in snapshot.pods:
         policy = snapshot.router_policies.get(pod.uid)
         if policy is not None:
@@ -103,7 +104,7 @@ def _routers_with_policies(snapshot: WorldSnapshot) -> Iterator[tuple[Pod, HeldP
                 yield pod, policy, revision
 
 
-def accepted_versions_grow(before: WorldSnapshot, after: WorldSnapshot) -> str:
+def accepted_versions_grow(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a router accepts only rising versions between restarts, and that each has one body."""
     if before.accepted_policies is after.accepted_policies:
         return ""
@@ -118,7 +119,7 @@ def accepted_versions_grow(before: WorldSnapshot, after: WorldSnapshot) -> str:
     return ""
 
 
-def chosen_workers_are_found(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def chosen_workers_are_found(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that a ready router discovers the workers that its policy selects.
 
     It may discover others too, in a graph that runs both revisions, but it sends those no requests. Workers
@@ -142,5 +143,5 @@ def chosen_workers_are_found(_before: WorldSnapshot, after: WorldSnapshot) -> st
     return ""
 
 
-def _all_serve(workers: tuple[Pod, ...], chosen: set[str], snapshot: WorldSnapshot) -> bool:
+def _all_serve(workers: tuple[Pod, ...], chosen: set[str], snapshot: JudgedSnapshot) -> bool:
     return all(chosen & snapshot.revisions_served_by(pod) for pod in workers)

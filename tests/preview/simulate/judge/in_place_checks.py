@@ -11,11 +11,11 @@ from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.parallel import sizing
 from gitops_rollout.planner.timeline.rows import ReplicaCount
-from gitops_rollout.preview.simulate.invariants.commit_checks import CommitChange
-from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
+from tests.preview.simulate.judge.commit_checks import CommitChange
+from tests.preview.simulate.judge.snapshot import JudgedSnapshot
 
 
-def nothing_runs_where_the_field_is_pruned(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def nothing_runs_where_the_field_is_pruned(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that only stable runs while the CRD prunes spec.rollout, as nothing could hold a
     candidate back.
     """
@@ -26,7 +26,7 @@ def nothing_runs_where_the_field_is_pruned(_before: WorldSnapshot, after: WorldS
     return f"a {others[0].component} pod runs {after.revision_of(others[0])}" if others else ""
 
 
-def components_keep_their_partition(_before: WorldSnapshot, after: WorldSnapshot) -> str:
+def components_keep_their_partition(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that each component keeps as many stable replicas as the lowest partition published so far."""
     state, lowest = after.state, after.ledger.lowest_partitions
     if state is None or lowest is None or state.candidate is None:
@@ -40,7 +40,7 @@ def components_keep_their_partition(_before: WorldSnapshot, after: WorldSnapshot
     return ""
 
 
-def _capped_partitions(lowest: Thresholds, snapshot: WorldSnapshot) -> Thresholds:
+def _capped_partitions(lowest: Thresholds, snapshot: JudgedSnapshot) -> Thresholds:
     return {name: min(number, snapshot.desired_replicas.get(name, number)) for name, number in lowest.items()}
 
 
