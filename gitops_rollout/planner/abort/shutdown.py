@@ -61,12 +61,12 @@ def components_stopped_last(inputs: PlanInput, builder: PlanBuilder, graph: Grap
     For example, decode workers need prefill to finish their requests, so prefill stops last. Behind a
     Service, the frontends need all others until their connections are closed.
     """
-    parallel, recorded = inputs.kind.parallel, builder.history.get(graph.revision)
-    if parallel is None or recorded is None or builder.state.stops_stable_first:
+    recorded = builder.history.get(graph.revision)
+    if recorded is None or builder.state.stops_stable_first:
         return frozenset()
     if behind := components_behind_frontends(builder.state, graph):
         return behind
-    last = parallel.components_stopped_last(recorded.text)
+    last = graphs.list_stopped_last(inputs.kind, recorded.text)
     # The routers that a router-only graph has replaced are not in use.
     replaced = {name for other in builder.state.graphs if other.workers == graph.name for name in other.holds}
     return last if (graph.replicas or {}).keys() - replaced - last else frozenset()
