@@ -221,3 +221,8 @@ def test_a_stalled_run_ends_at_the_limit_of_idle_waits(monkeypatch):
     """The same run, at a fraction of the cost."""
     monkeypatch.setattr("gitops_rollout.preview.simulate.engine._STALLED_WAITS", 30)
     assert run_findings("in-place-told", "all", 4) == []
+
+
+def test_traffic_gate_that_was_merged_before_its_file_was_damaged_counts_as_approved():
+    faults = "careless,force-push,edits,git-outage,bad-answers,orders,retry-old,scaler"
+    assert run_findings("observed", faults, 0) == []

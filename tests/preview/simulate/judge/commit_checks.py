@@ -287,7 +287,7 @@ def share_rises_by_merge(change: CommitChange) -> str:
         return ""
     old, new = change.states
     # The candidate was promoted, so the shares before and after are not comparable.
-    if old.stable != new.stable:
+    if old.stable != new.stable or _applies_restored_merge(change, old, new):
         return ""
     if change.before.has_merged_gate and _is_step_merged(change, old, new) and _evens_out_round(change):
         return ""
@@ -338,6 +338,18 @@ def _is_traffic_gate_merge(commit: PublishedCommit) -> bool:
     file = commit.folder.file
     step = file.approved.step if file is not None and file.approved is not None else ""
     return commit.has_merged_gate and step.endswith(TRAFFIC_SUFFIX)
+
+
+def _applies_restored_merge(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether a traffic gate takes effect whose merge was restored from a damaged rollout file."""
+    file = change.before.folder.file
+    approved = file.approved if file is not None and change.ledger.careless_user else None
+    return (
+        approved is not None
+        and old.published.step != new.published.step
+        and (approved.attempt, approved.step) == (new.attempt, f"{new.published.step}{TRAFFIC_SUFFIX}")
+        and approved.allows.get("weight") == new.published.weight
+    )
 
 
 def routed_share(commit: PublishedCommit, revision: str | None) -> Fraction:
