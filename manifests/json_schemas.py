@@ -8,13 +8,43 @@ from pydantic.json_schema import GenerateJsonSchema, JsonSchemaValue, models_jso
 from gitops_rollout.api.base_model import ANY_FORM
 from gitops_rollout.api.policy.crds import MODELS_BY_KIND
 from gitops_rollout.api.policy.parsing import GROUP
-from gitops_rollout.api.settings.schema import SettingsModel
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.api.spelling.choices import choice_pattern
 
 _DRAFT = {"$schema": "http://json-schema.org/draft-07/schema#"}
 """The newest draft that every editor supports."""
 _REFERENCE = "#/definitions/{model}"
 _TYPES = {bool: "boolean", int: "integer", str: "string", list: "array", dict: "object"}
+_PUBLISHED_NAMES = {
+    "AuthSettings": "AuthModel",
+    "ChartRepository": "ChartRepositoryModel",
+    "ClusterAccess": "PlaceModel",
+    "ClusterSettings": "ClusterModel",
+    "Credentials": "CredentialsModel",
+    "CredentialsPair": "CredentialsPairModel",
+    "ForgeSettings": "ForgeModel",
+    "GitHubApp": "GitHubAppModel",
+    "Identity": "IdentityModel",
+    "MetricsSettings": "MetricsModel",
+    "NotifySettings": "NotifyModel",
+    "OutputSettings": "OutputModel",
+    "Pipeline": "PipelineModel",
+    "ProbeKey": "ProbeKeyModel",
+    "ProbeTls": "ProbeTlsModel",
+    "ReadingLimits": "LimitsModel",
+    "Settings": "SettingsModel",
+    "Signers": "SignersModel",
+    "Signing": "SigningModel",
+    "SourceSettings": "SourceModel",
+    "WebhookSettings": "WebhooksModel",
+}
+"""The names of definitions that differ from their classes. `init` copies the schemas into users'
+repositories, so renaming a class must not change them.
+"""
+
+
+def _published_name(name: str) -> str:
+    return _PUBLISHED_NAMES.get(name, name)
 
 
 class _AsWritten(GenerateJsonSchema):
@@ -28,6 +58,13 @@ class _AsWritten(GenerateJsonSchema):
         if ANY_FORM.keys() <= result.keys():
             return super().generate_inner({**schema, "metadata": {}})
         return result
+
+    def normalize_name(self, name: str) -> str:
+        return _published_name(super().normalize_name(name))
+
+    def model_schema(self, schema: Any) -> JsonSchemaValue:
+        result = super().model_schema(schema)
+        return result | {"title": _published_name(result["title"])}
 
     def function_before_schema(self, schema: Any) -> JsonSchemaValue:
         """Let a field with a parser of its own be any scalar, such as `10%` or `30s`."""
@@ -77,8 +114,8 @@ def _define(*models: type[BaseModel]) -> JsonSchemaValue:
 
 
 def build_settings_schema() -> JsonSchemaValue:
-    definitions = _define(SettingsModel)
-    root = definitions.pop(SettingsModel.__name__)
+    definitions = _define(Settings)
+    root = definitions.pop(_published_name(Settings.__name__))
     return {**_DRAFT, **root, "title": "gitops-rollout settings", "definitions": definitions}
 
 
@@ -91,7 +128,7 @@ def build_policy_schema() -> JsonSchemaValue:
                 "required": ["apiVersion", "metadata", "spec"],
                 "properties": {
                     "apiVersion": {"const": f"{GROUP}/v1alpha1"},
-                    "spec": {"$ref": _REFERENCE.format(model=model.__name__)},
+                    "spec": {"$ref": _REFERENCE.format(model=_published_name(model.__name__))},
                 },
             },
         }

@@ -16,7 +16,7 @@ from urllib3.exceptions import HTTPError
 from yaml import YAMLError
 
 from gitops_rollout.api.errors import RolloutError
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import load_client_configuration
 
 _NAMESPACES = "/api/v1/namespaces"
@@ -70,7 +70,7 @@ class Cluster:
         self.namespace = f"gitops-rollout-trial-{secrets.token_hex(3)}"
         self._owner = secrets.token_hex(8)
         try:
-            self._config = load_client_configuration(ClusterSettings(context))
+            self._config = load_client_configuration(ClusterSettings(context=context))
         except (RolloutError, YAMLError) as error:
             raise TrialError(_explain_context(context, error)) from None
         self._connections = ApiClient(self._config).rest_client.pool_manager

@@ -1,13 +1,23 @@
-"""The pydantic base model and the field types that policies, freezes and router policies share."""
+"""The pydantic base model and the field types that settings, policies and router policies share."""
 
 from collections.abc import Iterator
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
 from types import UnionType
-from typing import Annotated, Literal, Union, get_args, get_origin
+from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, ValidationInfo, WithJsonSchema, field_validator
+from pydantic import (
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    GetCoreSchemaHandler,
+    ValidationInfo,
+    WithJsonSchema,
+    field_validator,
+)
 from pydantic.alias_generators import to_camel
+from pydantic_core import CoreSchema
 
 from gitops_rollout.api.duration import DURATION_PATTERN, parse_duration_value
 from gitops_rollout.api.json_values import Json
@@ -26,9 +36,40 @@ DURATION_SCHEMA = WithJsonSchema(
 )
 Duration = Annotated[int, BeforeValidator(parse_duration_value), DURATION_SCHEMA]
 
+NOT_WRITTEN = "not written"
+"""Marks a field that is not part of the document."""
 
-class AnyCaseModel(BaseModel):
-    """Base model that accepts every spelling of a choice, and whole numbers and booleans in quotes."""
+
+@dataclass(frozen=True, slots=True, eq=False)
+class WrittenAs:
+    """Marks a field that users write as another type, whose validators convert it to the annotated one."""
+
+    annotation: Any
+
+    def __get_pydantic_core_schema__(self, _: object, handler: GetCoreSchemaHandler) -> CoreSchema:
+        return handler.generate_schema(self.annotation)
+
+
+def written_type(annotated: object) -> object:
+    """Return the type that users write for an `Annotated` type."""
+    inner, *markers = get_args(annotated)
+    return next((marker.annotation for marker in markers if isinstance(marker, WrittenAs)), inner)
+
+
+class DocumentModel(BaseModel):
+    """Base model for user-written documents: camelCase keys, no unknown fields, immutable.
+
+    It accepts every spelling of a choice, and whole numbers and booleans in quotes.
+    """
+
+    model_config = ConfigDict(
+        defer_build=True,  # keeps start-up fast: a command builds only the models that it uses
+        extra="forbid",
+        strict=True,
+        frozen=True,
+        alias_generator=to_camel,
+        arbitrary_types_allowed=True,
+    )
 
     @field_validator("*", mode="before")
     @classmethod
@@ -45,7 +86,7 @@ class AnyCaseModel(BaseModel):
 
 @cache
 def _field_forms(model: type[BaseModel], field: str) -> tuple[object, ...]:
-    return tuple(_forms(model.model_fields[field].annotation))
+    return tuple(_forms(model.model_fields[field].rebuild_annotation()))
 
 
 def _forms(annotation: object) -> Iterator[object]:
@@ -54,7 +95,7 @@ def _forms(annotation: object) -> Iterator[object]:
     if origin is Literal:
         yield from get_args(annotation)
     elif origin is Annotated:
-        yield from _forms(get_args(annotation)[0])
+        yield from _forms(written_type(annotation))
     elif origin in (Union, UnionType):
         for member in get_args(annotation):
             yield from _forms(member)
@@ -62,16 +103,3 @@ def _forms(annotation: object) -> Iterator[object]:
         yield from annotation
     else:
         yield annotation
-
-
-class DocumentModel(AnyCaseModel):
-    """Base model for user-written documents: camelCase keys, no unknown fields, immutable."""
-
-    model_config = ConfigDict(
-        defer_build=True,  # keeps start-up fast: a command builds only the models that it uses
-        extra="forbid",
-        strict=True,
-        frozen=True,
-        alias_generator=to_camel,
-        arbitrary_types_allowed=True,
-    )

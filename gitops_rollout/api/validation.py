@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator
 from difflib import get_close_matches
-from typing import get_args
+from typing import Annotated, get_args, get_origin
 
 from pydantic import BaseModel, ValidationError
 from pydantic_core import ErrorDetails
 
+from gitops_rollout.api.base_model import NOT_WRITTEN, written_type
 from gitops_rollout.api.problems import Problem
 
 _MESSAGES = {
@@ -97,10 +98,16 @@ def _is_short(value: object) -> bool:
 
 def _fields(annotation: object) -> dict[str, object]:
     """Return the fields of the models in a type annotation: their names as written, and their types."""
+    if get_origin(annotation) is Annotated:
+        return _fields(written_type(annotation))
     if arguments := get_args(annotation):
         return {name: type_ for argument in arguments for name, type_ in _fields(argument).items()}
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
-        return {field.alias or name: field.annotation for name, field in annotation.model_fields.items()}
+        return {
+            field.alias or name: field.rebuild_annotation()
+            for name, field in annotation.model_fields.items()
+            if NOT_WRITTEN not in field.metadata
+        }
     return {}
 
 

@@ -4,11 +4,12 @@ A cache only saves time, and every push is a compare-and-swap. So a command can 
 that holds the configured cache. That cache is left as it is.
 """
 
+import copy
 import os
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from gitops_rollout.api.errors import CloneBusy, CloneDamaged, CredentialsRefused
@@ -115,15 +116,15 @@ def _cache_in(settings: Settings, parent: str | None) -> Iterator[Settings]:
     except OSError as error:
         raise CacheUnwritable(Path(parent), error.strerror) from error
     with folder:
-        yield replace(settings, cache=folder.name)
+        yield copy.replace(settings, cache=folder.name)
 
 
 def _tolerate_missing_credentials(pipeline: Pipeline) -> Pipeline:
     """Let a command run on a machine that lacks the cluster's credentials or the CA file of Prometheus."""
     cluster, metrics = pipeline.cluster, pipeline.metrics
     if metrics is not None and metrics.ca_file is not None and not os.path.isfile(metrics.ca_file):
-        metrics = replace(metrics, ca_file=None)
-    return replace(pipeline, cluster=cluster and replace(cluster, optional=True), metrics=metrics)
+        metrics = copy.replace(metrics, ca_file=None)
+    return copy.replace(pipeline, cluster=cluster and copy.replace(cluster, optional=True), metrics=metrics)
 
 
 def _without_unreadable_login(pipeline: Pipeline) -> Pipeline:
@@ -136,5 +137,5 @@ def _without_unreadable_login(pipeline: Pipeline) -> Pipeline:
         if credentials is not None and credentials.username is not None:
             secret_from_settings(credentials.username).read()
     except CredentialsRefused:
-        return replace(pipeline, source=replace(pipeline.source, credentials=None))
+        return copy.replace(pipeline, source=copy.replace(pipeline.source, credentials=None))
     return pipeline

@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
-from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cli.commands.adopt import kubectl_for, open_editor
 from gitops_rollout.cluster.sync_tools.syncers import read_sync_tools
 from gitops_rollout.service.pipeline.runner import PipelineRunner
@@ -76,7 +76,7 @@ def _read_home(installation: str) -> list[ClusterSettings]:
     """The service may run in a cluster that no pipeline names."""
     with suppress(OSError, ValueError):
         place = parse_plan(Path(installation, PLAN_FILE).read_bytes()).home.place
-        return [cluster_settings(ClusterModel.model_validate(place))]
+        return [ClusterSettings.model_validate(place)]
     return []
 
 

@@ -5,8 +5,8 @@ Settings that the user names, with `--config` or `--pipeline`, are always used. 
 commands warn, and take only the `limits` on file sizes from it. Without a settings file, the defaults apply.
 """
 
+import copy
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from pathlib import Path
 from shutil import which
 
@@ -45,7 +45,7 @@ def select_pipelines(
         config = checkout / default_settings_file()
     file = config or default_settings_file()
     if not is_named and not file.is_file():
-        return Settings(()), [NO_PIPELINE]
+        return Settings(pipelines=()), [NO_PIPELINE]
     try:
         settings = load_settings(config)
         has_choice = name is None and len(settings.pipelines) > 1
@@ -60,7 +60,7 @@ def select_pipelines(
             return _with_local_programs(keep_trusted_programs(settings, named_file)), pipelines
         reason = f"its pipeline reads only {', '.join(pipelines[0].source.paths)}. To use it, add --config"
     console.show_warning(f"{file} is not used, so the defaults apply: {reason}")
-    return Settings((), limits=load_limits(config)), [NO_PIPELINE]
+    return Settings(pipelines=(), limits=load_limits(config)), [NO_PIPELINE]
 
 
 def _with_local_programs(settings: Settings) -> Settings:
@@ -70,7 +70,7 @@ def _with_local_programs(settings: Settings) -> Settings:
         if program and not which(program):
             console.show_warning(f"{name}: there is no program {program}, so the one on PATH is used")
             missing.append(name)
-    return replace(
+    return copy.replace(
         settings,
         kustomize=None if "kustomize" in missing else settings.kustomize,
         helm=None if "helm" in missing else settings.helm,

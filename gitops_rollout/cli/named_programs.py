@@ -3,8 +3,8 @@
 A pull request can change the file that a command finds by itself, and add any script to the checkout.
 """
 
+import copy
 import os
-from dataclasses import replace
 from pathlib import Path
 
 from gitops_rollout.api.settings.settings import Settings
@@ -18,4 +18,4 @@ def keep_trusted_programs(settings: Settings, config: Path | None) -> Settings:
     for name, program in (("kustomize", settings.kustomize), ("helm", settings.helm)):
         if program:
             console.show_warning(f"{name}: {program} runs only with --config, so the one on PATH is used")
-    return replace(settings, kustomize=None, helm=None)
+    return copy.replace(settings, kustomize=None, helm=None)

@@ -1,6 +1,6 @@
 """Options and arguments that several commands share, as annotated types for Typer."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from enum import StrEnum
 from os.path import expanduser
@@ -163,7 +163,7 @@ class OutputFormat(StrEnum):
     JSON = "json"
 
 
-def enum_parser[Choice: StrEnum](choices: type[Choice]) -> Callable[[str], Choice]:
+def enum_parser[Choice: StrEnum](choices: Collection[Choice]) -> Callable[[str], Choice]:
     """Return a Typer parser for an enum. Its error message lists all valid values."""
 
     def read(word: str) -> Choice:
@@ -186,7 +186,7 @@ ConfigMapsOption = Annotated[
     typer.Option(
         "--config-maps",
         metavar="MODE",
-        parser=enum_parser(ConfigMapMode),
+        parser=enum_parser(sorted(ConfigMapMode)),
         help="Versioned: a change to a ConfigMap is a new revision. Unversioned: it is not (default: the "
         "pipeline's configMaps setting)",
         rich_help_panel=SPECS_PANEL,

@@ -5,6 +5,7 @@ one workload then needs `--pipeline`: otherwise an abort meant for production co
 lists the complete commands, and a command with `--pipeline` does not contact the other pipelines.
 """
 
+import copy
 import shlex
 import sys
 from collections.abc import Iterator, Sequence
@@ -135,7 +136,7 @@ def _search(selected: SelectedPipeline, name: WorkloadName, *, probe: bool) -> _
     cache = FallbackCache(settings, pipeline, is_urgent=True, plans=False)
     try:
         if probe or has_outage(settings, pipeline):
-            impatient = replace(settings, timeout=min(settings.timeout, _PROBE_SECONDS))
+            impatient = copy.replace(settings, timeout=min(settings.timeout, _PROBE_SECONDS))
             FallbackCache(impatient, pipeline, is_urgent=True, plans=False).run(
                 lambda runner: runner.output.refs(branch)
             )

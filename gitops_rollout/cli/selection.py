@@ -6,6 +6,7 @@ options to a command's signature, where Typer finds them, and pass the command a
 `SelectedWorkload` as its first argument.
 """
 
+import copy
 import functools
 import shlex
 import sys
@@ -21,8 +22,9 @@ from gitops_rollout.api.duration import parse_duration
 from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
-from gitops_rollout.api.settings.schema import settings_from_urls
-from gitops_rollout.api.settings.settings import Pipeline, Settings, check_field_path
+from gitops_rollout.api.settings.field_types import check_field_path
+from gitops_rollout.api.settings.parsing import settings_from_urls
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cli.named_programs import keep_trusted_programs
 from gitops_rollout.cli.options import (
     Cache,
@@ -182,20 +184,22 @@ def select_pipelines(options: PipelineOptions) -> list[SelectedPipeline]:
         warn_of_missing_ca_files(pipelines)
         settings = with_user_token(settings, pipelines[0], token)
     if options.cache is not None:
-        settings = replace(settings, cache=str(options.cache))
+        settings = copy.replace(settings, cache=str(options.cache))
     selections = []
     for name in (pipeline.name for pipeline in pipelines):
-        pipeline = replace(select_pipeline(settings, name), is_selected=options.pipeline is not None)
+        pipeline = copy.replace(select_pipeline(settings, name), is_selected=options.pipeline is not None)
         if options.kthena is not None:
-            pipeline = replace(pipeline, kthena=parse_kthena_option(options.kthena))
+            pipeline = copy.replace(pipeline, kthena=parse_kthena_option(options.kthena))
         if options.dynamo is not None:
-            pipeline = replace(pipeline, dynamo=parse_dynamo_option(options.dynamo))
+            pipeline = copy.replace(pipeline, dynamo=parse_dynamo_option(options.dynamo))
         if options.dynamo_version is not None:
-            pipeline = replace(pipeline, dynamo_version=parse_dynamo_version_option(options.dynamo_version))
+            pipeline = copy.replace(
+                pipeline, dynamo_version=parse_dynamo_version_option(options.dynamo_version)
+            )
         if options.config_maps is not None:
-            pipeline = replace(pipeline, config_maps=options.config_maps)
+            pipeline = copy.replace(pipeline, config_maps=options.config_maps)
         elif options.output is not None:
-            pipeline = replace(pipeline, config_maps_from_output=True)
+            pipeline = copy.replace(pipeline, config_maps_from_output=True)
         # With several pipelines, a suggested command has to name this one.
         selecting_options = _format_options(
             replace(options, pipeline=name) if len(pipelines) > 1 else options

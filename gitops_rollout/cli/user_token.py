@@ -4,21 +4,15 @@ The settings name credential files that exist only where the service runs. These
 token for a single host, and drop the SSH keys and CA files that are missing locally.
 """
 
+import copy
 import os
 from collections.abc import Iterable
-from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.settings.settings import (
-    Credentials,
-    OutputSettings,
-    Pipeline,
-    Secret,
-    Settings,
-    SourceSettings,
-)
+from gitops_rollout.api.settings.credentials import Credentials, Secret
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.cli.printing.console import show_warning
 
 USER_TOKEN = "GITOPS_ROLLOUT_USER_TOKEN"  # noqa: S105  # the name of a variable
@@ -46,7 +40,7 @@ def with_user_token(settings: Settings, selected: Pipeline, token: Secret) -> Se
     """
     host = token_host(selected)
     pipelines = tuple(_with_token(pipeline, host, token) for pipeline in settings.pipelines)
-    return replace(settings, pipelines=pipelines, cache=None)
+    return copy.replace(settings, pipelines=pipelines, cache=None)
 
 
 def warn_of_missing_ca_files(pipelines: Iterable[Pipeline]) -> None:
@@ -64,21 +58,23 @@ def warn_of_missing_ca_files(pipelines: Iterable[Pipeline]) -> None:
 
 
 def _with_token(pipeline: Pipeline, host: str, token: Secret) -> Pipeline:
+    own = Credentials(password_file=token.file, password_env=token.env)
+
     def credentials(url: str, configured: Credentials | None) -> Credentials | None:
         if url.startswith(("http://", "https://")):
-            return Credentials(password=token) if urlsplit(url).netloc == host else configured
+            return own if urlsplit(url).netloc == host else configured
         # Without the service's SSH key, Git uses the user's agent and known hosts.
         return configured if configured is not None and _path_if_exists(configured.ssh_key_file) else None
 
     def signed_in[Side: (SourceSettings, OutputSettings)](side: Side) -> Side:
-        return replace(
+        return copy.replace(
             side, credentials=credentials(side.url, side.credentials), ca_file=_path_if_exists(side.ca_file)
         )
 
     forge = pipeline.forge
     if forge is not None and token_host(pipeline) == host:
-        forge = replace(forge, token=token, ca_file=_path_if_exists(forge.ca_file))
-    return replace(
+        forge = copy.replace(forge, token=token, ca_file=_path_if_exists(forge.ca_file))
+    return copy.replace(
         pipeline, source=signed_in(pipeline.source), output=signed_in(pipeline.output), forge=forge
     )
 

@@ -4,7 +4,7 @@ GitHub and GitLab read CODEOWNERS from a pull request's base branch, and the out
 reads the default branch's, whose paths are those of the source.
 """
 
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.infra.ports import Trees
 
 _FOLDERS = (".github/", ".gitlab/", ".gitea/", ".forgejo/", "", "docs/")

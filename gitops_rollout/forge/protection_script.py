@@ -8,7 +8,8 @@ import json
 import shlex
 from urllib.parse import quote, urlsplit
 
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, GitHubApp
+from gitops_rollout.api.settings.credentials import GitHubApp
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 
 _HEADER = """#!/bin/sh
 # Protect the output branch: restrict pushes to it, and require an approval for each gate.

@@ -24,7 +24,7 @@ from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.errors import ForgeChanged, ForgeRefused, ForgeUnavailable, RolloutError
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.api.text.markdown import escape_markdown
 from gitops_rollout.forge.cache import ForgeCache
 from gitops_rollout.forge.commands.executor import PROMOTE, CommandExecutor, CommandOutcome

@@ -1,13 +1,15 @@
 """Warn before a token expires. Without it, the service can neither open a gate nor push a rollback."""
 
+import copy
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, suppress
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import ForgeSettings, Pipeline, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeSettings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.infra.ports import Forge
 
 _NOTICE = timedelta(days=14)
@@ -27,7 +29,7 @@ def read_token_expiries(pipeline: Pipeline, connect: Callable[[ForgeSettings], F
         if not isinstance(token, Secret):
             continue
         # An unusable token is reported where it is needed.
-        with suppress(RolloutError), closing(connect(replace(settings, token=token))) as forge:
+        with suppress(RolloutError), closing(connect(copy.replace(settings, token=token))) as forge:
             if expiry := forge.token_expiry():
                 expiries[name] = expiry
     return expiries

@@ -5,7 +5,7 @@ changed ConfigMap to the pods that it is meant to protect. The setting is a comm
 on changes no file and voids no gate.
 """
 
-from dataclasses import replace
+import copy
 
 from gitops_rollout.api.settings.settings import ConfigMapMode, Pipeline
 from gitops_rollout.output.commit_message import SOURCE_TRAILER
@@ -28,5 +28,7 @@ def with_recorded_mode(pipeline: Pipeline, output: Output) -> Pipeline:
     for commit in output.repository.changed_on_first_parent(output.head, output.root, _MAX_COMMITS):
         lines = output.repository.info(commit).message.splitlines()
         if any(line.startswith(SOURCE_TRAILER) for line in lines):
-            return replace(pipeline, config_maps=ConfigMapMode.VERSIONED) if _TRAILER in lines else pipeline
+            return (
+                copy.replace(pipeline, config_maps=ConfigMapMode.VERSIONED) if _TRAILER in lines else pipeline
+            )
     return pipeline

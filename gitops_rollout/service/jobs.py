@@ -22,8 +22,9 @@ from typing import TYPE_CHECKING
 from gitops_rollout.api.errors import CloneDamaged, PushRejected, RolloutError
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.integrations import NotifySettings
 from gitops_rollout.api.settings.locations import repository_id
-from gitops_rollout.api.settings.settings import NotifySettings, Pipeline, Settings
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.deleted_pods import DeletedPods
 from gitops_rollout.checks.probe.prober import Prober

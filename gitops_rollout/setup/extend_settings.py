@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
 from gitops_rollout.api.settings.locations import folders_overlap
-from gitops_rollout.api.settings.settings import ChartRepository
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.setup.proposal.layout import Environment
 from gitops_rollout.setup.proposal.result import Request

@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 
 from gitops_rollout.api.errors import BadSettings, ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, STATUS_CONFIG_MAP

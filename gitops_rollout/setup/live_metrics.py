@@ -12,7 +12,7 @@ from gitops_rollout.api.errors import MetricsUnavailable
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.metrics.engines import Engine, infer_engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, pod_matchers
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.exported_engines import find_exported_engines
 from gitops_rollout.checks.metrics.in_flight_query import IN_FLIGHT_GAUGES

@@ -1,5 +1,6 @@
 """Build the proposal of `init`: survey the folders, form pipelines, then choose each workload's policy."""
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -8,9 +9,11 @@ from os.path import expanduser
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text, with_at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.locations import same_repository
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ChartRepository, ClusterSettings, Pipeline
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few, plural
 from gitops_rollout.api.workload import WHOLE, Spec, WorkloadKey
 from gitops_rollout.cluster.observe.adoption import find_scaler
@@ -373,7 +376,9 @@ class _Planner:
             self.unfetched = missing
             return survey
         self.repositories += missing
-        return replace(survey, pipeline=replace(survey.pipeline, chart_repositories=(*allowed, *missing)))
+        return replace(
+            survey, pipeline=copy.replace(survey.pipeline, chart_repositories=(*allowed, *missing))
+        )
 
     def _read_named_cluster(self) -> ClusterFacts:
         """Read the cluster that the user named without a pipeline, or that of the only existing pipeline."""
@@ -488,7 +493,7 @@ class _Planner:
                 explained.update(unit.files)
         source = survey.pipeline.source
         pipelines = [
-            replace(survey.pipeline, source=replace(source, paths=environment.paths))
+            copy.replace(survey.pipeline, source=copy.replace(source, paths=environment.paths))
             for environment in plan.environments
         ]
         self.left_out += find_unread_workloads(survey, pipelines, explained)
@@ -534,7 +539,7 @@ class _Planner:
 
     def _add_policies(self, fields: Object, cluster: ClusterFacts, *, is_alone: bool) -> Object:
         """Propose the policies of one pipeline, and return its settings with any folder that they need."""
-        pipeline, files = replace(parse_pipeline(fields), one_of_several=not is_alone), self.files
+        pipeline, files = copy.replace(parse_pipeline(fields), one_of_several=not is_alone), self.files
         if files is None or not all(map(files.has_files, pipeline.source.paths)):
             return fields
         source, servers = self._name_servers(files, pipeline)

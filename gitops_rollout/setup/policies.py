@@ -1,5 +1,6 @@
 """Choose a policy for each workload of a pipeline, by validating the options in order."""
 
+import copy
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
@@ -159,10 +160,10 @@ def with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
         return pipeline
     source = pipeline.source
     if placement.needs_kustomization:
-        return replace(
-            pipeline, source=replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
+        return copy.replace(
+            pipeline, source=copy.replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
         )
-    return replace(pipeline, source=replace(source, paths=(*source.paths, placement.new_folder)))
+    return copy.replace(pipeline, source=copy.replace(source, paths=(*source.paths, placement.new_folder)))
 
 
 @dataclass(frozen=True)

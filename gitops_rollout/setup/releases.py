@@ -1,5 +1,6 @@
 """Propose ChartReleases for the charts that render a workload, with the values files that belong to them."""
 
+import copy
 import posixpath
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -102,7 +103,9 @@ class ReleaseProposer:
 
     def _renders_new_workload(self, release: _Release) -> bool:
         survey, chart = self.survey, release.chart
-        pipeline = replace(survey.pipeline, source=replace(survey.pipeline.source, paths=(_TRIAL_FOLDER,)))
+        pipeline = copy.replace(
+            survey.pipeline, source=copy.replace(survey.pipeline.source, paths=(_TRIAL_FOLDER,))
+        )
         source = survey.files.with_files({f"{_TRIAL_FOLDER}/release.yaml": release.content}).read(pipeline)
         values = release.values_file or "default values"
         servers = list_servers(source)

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.setup.proposal.result import Proposal
 from gitops_rollout.source.survey.folders import SourceFiles

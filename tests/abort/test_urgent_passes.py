@@ -6,7 +6,7 @@ from threading import Event
 
 import pytest
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cli import fallback_cache
 from gitops_rollout.infra.git.delegating import DelegatingRepository
 from gitops_rollout.planner.state.inputs import Command

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli import delivery
 from gitops_rollout.output.attempts import read_attempts

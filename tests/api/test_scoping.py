@@ -5,8 +5,8 @@ import pytest
 
 from gitops_rollout.api.errors import BadSettings, NoAnswer
 from gitops_rollout.api.metrics.scoping import scope_query
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from tests.checks.metrics.support.vllm_history import NOON
@@ -57,7 +57,7 @@ def test_a_value_stays_text():
 
 @pytest.mark.parametrize("query", ['a{b="c"', "a default b", "a\\-b", "WITH (f = a) f"])
 def test_a_query_that_cannot_be_scoped_is_not_sent(query):
-    client = PrometheusClient(MetricsSettings("http://127.0.0.1:1", match_labels=EU), 1)
+    client = PrometheusClient(MetricsSettings(url="http://127.0.0.1:1", match_labels=EU), 1)
     with pytest.raises(NoAnswer, match="matchLabels cannot be added"):
         client.at(query, [NOON])
 

@@ -12,7 +12,7 @@ from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.checks import fill_placeholders
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.steps import Share, normalize_step_name
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.forge.commands.syntax import parse_command
 from gitops_rollout.service.pipeline.settings_file import load_settings
 from tests.api.policy.crd_schemas import valid

@@ -23,7 +23,7 @@ from unittest.mock import patch
 
 from kubernetes.dynamic import DynamicClient
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.reconcile.cluster_status.live_status import LiveStatus
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.outages import CHECK_INTERVAL, OutageMonitor

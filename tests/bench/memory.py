@@ -8,10 +8,10 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo

@@ -8,14 +8,15 @@ import json
 import subprocess
 import sys
 import tempfile
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
 import yaml
 
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.service.pipeline.runner import open_pipeline
@@ -35,9 +36,9 @@ SMALL_FLEET = 10
 ONE_PASS = """
 import gc, sys
 gc.set_threshold(20_000)  # as the command line does
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.service.pipeline.runner import open_pipeline
 
 source, output, cache = sys.argv[1:]

@@ -7,7 +7,8 @@ docs/reference/performance.md describes the method.
 """
 
 import sys
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from datetime import timedelta
 from itertools import islice
 from pathlib import Path

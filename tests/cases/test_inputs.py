@@ -49,7 +49,7 @@ def test_a_file_with_a_yaml_directive_is_never_silently_skipped(world: World) ->
 def test_a_chart_is_skipped_a_template_is_refused_and_the_rest_goes_on(world: World) -> None:
     root = case("09-helm-chart-in-folder", "repo")
     files = [path for path in root.rglob("*") if path.is_file()]
-    world.configure(source=SourceSettings(str(world.source), paths=("",)))
+    world.configure(source=SourceSettings(url=str(world.source), paths=("",)))
     world.commit({str(path.relative_to(root)): path.read_bytes() for path in files})
     report = world.poll()
     assert {problem.file for problem in report.problems} == {"specs/loose.yaml"}

@@ -3,7 +3,7 @@
 Test names start with the number of the case and of its item. Cases about pools are in tests/workloads/routes.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml

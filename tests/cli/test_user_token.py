@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import Credentials, Secret
+from gitops_rollout.api.settings.credentials import Credentials, Secret
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cli.user_token import USER_TOKEN, with_user_token
 from tests.cli.shell import run
 
@@ -30,7 +30,7 @@ def test_only_the_host_of_the_selected_pipeline_gets_the_token() -> None:
     settings = read_settings({"cache": "/var/cache/service", "pipelines": pipelines})
     replaced = with_user_token(settings, settings.pipelines[0], TOKEN)
     (prod, lab), (prod_before, lab_before) = replaced.pipelines, settings.pipelines
-    assert prod.output.credentials == lab.source.credentials == Credentials(password=TOKEN)
+    assert prod.output.credentials == lab.source.credentials == Credentials(password_env=USER_TOKEN)
     assert prod.source.credentials == prod_before.source.credentials
     assert (lab.output.credentials, lab.forge) == (lab_before.output.credentials, lab_before.forge)
     assert (prod.forge.token, prod.forge.ca_file, replaced.cache) == (TOKEN, None, None)

@@ -7,7 +7,7 @@ import json
 import sys
 from datetime import datetime
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.service.pipeline.runner import open_pipeline
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """A change to a ConfigMap is rolled out, aborted and rolled back like a new image."""
 
 import shutil
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -71,7 +71,7 @@ def test_freeze_holds_the_change(running):
 
 def test_change_waits_for_the_earlier_environment(running):
     gitrepo.make_bare(output := running.folder / "staging.git")
-    staging = replace(running.pipeline, name="staging", output=OutputSettings(str(output)))
+    staging = replace(running.pipeline, name="staging", output=OutputSettings(url=str(output)))
     running.configure(after=("staging",))
     running.settings = replace(running.settings, pipelines=(staging, running.pipeline))
     with open_pipeline(running.settings, staging) as earlier:
@@ -84,7 +84,7 @@ def test_change_waits_for_the_earlier_environment(running):
 def test_image_that_the_earlier_environment_runs_waits_for_no_config_map(running):
     """Staging's revision has no record of the content, and is still the one that the source asks for."""
     gitrepo.make_bare(output := running.folder / "staging.git")
-    staging = replace(running.pipeline, name="staging", output=OutputSettings(str(output)))
+    staging = replace(running.pipeline, name="staging", output=OutputSettings(url=str(output)))
     running.configure(after=("staging",))
     running.settings = replace(running.settings, pipelines=(staging, running.pipeline))
     running.commit({"specs/chat.yaml": chat("engine:2")})

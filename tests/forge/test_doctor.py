@@ -1,12 +1,13 @@
 """What `doctor` reports about a forge."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from gitops_rollout.setup.doctor import forge_checks
@@ -52,7 +53,15 @@ OK, WARNING = Answer.YES, Answer.UNKNOWN
     ],
 )
 def test_output_rules(*, rules, independent, modes, source, answer, words):
-    settings = ForgeSettings("https://git.test", "a/b", Secret(), independent_approval=independent)
+    settings = ForgeSettings(
+        url="https://git.test",
+        repository="a/b",
+        token=Secret(),
+        independent_approval=independent,
+        kind=ForgeKind.GITEA,
+        labels=(),
+        remind_after=0,
+    )
     finding = forge_checks.check_output_rules("rollouts", rules, settings, modes, source)
     assert (finding.answer, words in finding.description) == (answer, True), finding
 

@@ -3,7 +3,7 @@ replaced.
 """
 
 import json
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

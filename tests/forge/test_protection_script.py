@@ -4,13 +4,14 @@ import json
 import os
 import subprocess
 import sys
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.pull_request import BranchRules
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, GitHubApp, Secret
+from gitops_rollout.api.settings.credentials import GitHubApp, Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.protection_script import protection_script
 from gitops_rollout.forge.providers.factory import open_forge
 from tests.forge.support import fake_testbeds, gitea_testbed
@@ -23,7 +24,12 @@ pytestmark = pytest.mark.slow
 ODD_BRANCH = """prod/it's-"$(id)"-`id`&#é"""
 PROTECTED = BranchRules(True, False, True, frozenset({"gitops-rollout/gate"}))
 GITHUB = ForgeSettings(
-    "https://github.test", "acme/specs", Secret("token"), kind=ForgeKind.GITHUB, labels=("it's a gate",)
+    url="https://github.test",
+    repository="acme/specs",
+    token=Secret("token"),
+    kind=ForgeKind.GITHUB,
+    labels=("it's a gate",),
+    remind_after=0,
 )
 GH = """
 import json, os, subprocess, sys
@@ -134,7 +140,7 @@ def run_with_gh(folder, app_id, answers, settings=GITHUB, **variables):
     ],
 )
 def test_on_github_the_app_is_found_and_may_push(ground, tmp_path, app_id, answers):
-    settings = replace(GITHUB, token=GitHubApp("Iv23ours", "app.pem"))
+    settings = replace(GITHUB, token=GitHubApp(id="Iv23ours", key_file="app.pem"))
     done, ((_, _, ruleset), (_, _, label)) = run_with_gh(tmp_path, app_id, answers, settings)
     assert (done.returncode, label) == (0, {"name": "it's a gate"})
     ground.server.rulesets[1] = ruleset

@@ -1,6 +1,6 @@
 """The comment with a rollout's result, on its last gate and on the source pull request."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

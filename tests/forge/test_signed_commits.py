@@ -2,13 +2,14 @@
 
 import re
 import subprocess
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest
 from requests import Session
 
-from gitops_rollout.api.settings.settings import Identity, Signing
+from gitops_rollout.api.settings.credentials import Signing
+from gitops_rollout.api.settings.settings import Identity
 from tests import gitrepo
 from tests.forge.support import gitea_testbed
 from tests.forge.support.team import Team, create_team
@@ -24,7 +25,9 @@ def asking(populated: GiteaServer, tmp_path: Path, monkeypatch: pytest.MonkeyPat
     """A team whose service commits with the email address of its Gitea account."""
     monkeypatch.setenv("GIT_SSL_CAINFO", str(populated.authority))
     created = create_team(gitea_testbed.create_testbed(populated, tmp_path), tmp_path)
-    created.settings = replace(created.settings, identity=Identity("rollouts", f"{BOT}@example.test"))
+    created.settings = replace(
+        created.settings, identity=Identity(name="rollouts", mail=f"{BOT}@example.test")
+    )
     return created
 
 
@@ -34,7 +37,7 @@ def test_commits_that_a_gpg_key_signs_are_verified(asking: Team, populated: Gite
     public = {"armored_public_key": key.with_name("key.pub").read_text(encoding="ascii")}
     populated.ask(BOT, "POST", "/user/gpg_keys", public)
     asking.settings = replace(
-        asking.settings, signing=Signing(str(key), gpg=True, passphrase_file=str(phrase))
+        asking.settings, signing=Signing(gpg_key_file=str(key), gpg_passphrase_file=str(phrase))
     )
     assert verified_after_an_offer(asking, populated) == [True, True]
 
@@ -42,7 +45,7 @@ def test_commits_that_a_gpg_key_signs_are_verified(asking: Team, populated: Gite
 def test_commits_that_an_ssh_key_signs_are_verified(asking: Team, populated: GiteaServer) -> None:
     key = ssh_key(asking.folder / "key")
     register_ssh_key(populated, key)
-    asking.settings = replace(asking.settings, signing=Signing(str(key)))
+    asking.settings = replace(asking.settings, signing=Signing(ssh_key_file=str(key)))
     assert verified_after_an_offer(asking, populated) == [True, True]
 
 

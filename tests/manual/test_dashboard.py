@@ -1,10 +1,10 @@
 """Follow docs/operate/dashboard.md against a running service."""
 
-from dataclasses import replace
+from copy import replace
 
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from tests.manual.guide import follows
 from tests.service.in_process import ANY_PORT, run_service
 

@@ -11,8 +11,8 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ForgeKind
+from gitops_rollout.api.settings.integrations import ForgeKind
+from gitops_rollout.api.settings.parsing import read_settings
 from tests.forge.support import gitea_testbed
 from tests.forge.support.api_specs import description
 from tests.forge.support.api_specs.description import ApiDescription

@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.forge.commands.syntax import parse_command
 from tests.manual.guide import DOCS, follows
 

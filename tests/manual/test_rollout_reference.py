@@ -13,13 +13,14 @@ from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import read_policy
 from gitops_rollout.api.policy.probe_requests import RequestModel
 from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
-from gitops_rollout.api.settings.integrations_schema import (
-    ClusterModel,
-    ForgeModel,
-    MetricsModel,
-    NotifyModel,
+from gitops_rollout.api.settings.integrations import (
+    ClusterSettings,
+    ForgeSettings,
+    MetricsSettings,
+    NotifySettings,
 )
-from gitops_rollout.api.settings.schema import PipelineModel, SettingsModel, read_settings
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from tests.manual.guide import DOCS
 from tests.manual.rollout_pages import block, code_spans, example, problem_codes, revision_rollout, table
 
@@ -61,12 +62,12 @@ def documented_defaults(page, heading):
 @pytest.mark.parametrize(
     ("page", "heading", "fields"),
     [
-        (SETTINGS, "Service", fields_of(SettingsModel)),
-        (SETTINGS, "Pipeline", fields_of(PipelineModel)),
-        (SETTINGS, "Forge", fields_of(ForgeModel)),
-        (SETTINGS, "Cluster", fields_of(ClusterModel)),
-        (SETTINGS, "Prometheus", fields_of(MetricsModel)),
-        (SETTINGS, "Notifications", fields_of(NotifyModel)),
+        (SETTINGS, "Service", fields_of(Settings)),
+        (SETTINGS, "Pipeline", fields_of(Pipeline)),
+        (SETTINGS, "Forge", fields_of(ForgeSettings)),
+        (SETTINGS, "Cluster", fields_of(ClusterSettings)),
+        (SETTINGS, "Prometheus", fields_of(MetricsSettings)),
+        (SETTINGS, "Notifications", fields_of(NotifySettings)),
         (POLICY, "Fields", fields_of(PolicyModel) - {"renamesGraph"}),
         (POLICY, "Fields of a RevisionRollout", fields_of(RolloutModel) - fields_of(PolicyModel)),
         (CHECKS, "Metric checks", fields_of(CheckModel) - {"external", "beforeTraffic"} - PROBE_FIELDS),
@@ -80,7 +81,7 @@ def test_table_lists_exactly_the_fields_of_its_schema(page, heading, fields):
 
 
 def test_every_nested_setting_is_on_the_settings_page():
-    definitions = SettingsModel.model_json_schema()["$defs"]
+    definitions = Settings.model_json_schema()["$defs"]
     models = [model for name, model in definitions.items() if name.endswith("Model")]
     spans = code_spans((DOCS / SETTINGS).read_text("utf-8").rpartition("```")[2])
     names = set(re.findall(r"\w+", " ".join(spans)))

@@ -1,6 +1,6 @@
 """With `output: {flux: true}`, the output lists a Flux Kustomization for each folder."""
 
-from dataclasses import replace
+from copy import replace
 
 import yaml
 

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from tests.programs import program
 from tests.project.checkout import ROOT, build_kustomization, path_id
 from tests.project.overlays import SERVICES

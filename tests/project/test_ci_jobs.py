@@ -10,7 +10,7 @@ from threading import Thread
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from tests import gitrepo
 from tests.cli.support.plain_servers import server
 from tests.programs import program

@@ -10,8 +10,9 @@ import pytest
 import yaml
 
 from gitops_rollout import __version__
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import Secret, Settings
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.workloads.revisions.history import REVISION_LABEL, ROLE_LABEL
 from tests.project.checkout import ROOT, build_kustomization, checkout_files, path_id, read_yaml_documents
 from tests.project.overlays import OVERLAYS, SERVICES

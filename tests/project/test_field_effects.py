@@ -12,9 +12,9 @@ from pydantic import BaseModel
 from gitops_rollout.api.policy.calendar_schema import FreezeModel
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
 from gitops_rollout.api.policy.schema import RolloutModel
-from gitops_rollout.api.settings.integrations_schema import NotifyModel
+from gitops_rollout.api.settings.integrations import NotifySettings
 from gitops_rollout.api.settings.lint import PIPELINE_RULES, RECEIVER_RULES
-from gitops_rollout.api.settings.schema import PipelineModel, SettingsModel
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.source.lint.fields import RULES
 
 ALWAYS_USED = {
@@ -126,8 +126,8 @@ def fields_of(model, prefix=""):
 def fields_with_a_rule():
     paths_by_model = {
         RolloutModel: [rule.path for rule in RULES],
-        PipelineModel: [path for rule in PIPELINE_RULES for path in rule.paths],
-        NotifyModel: [path for rule in RECEIVER_RULES for path in rule.paths],
+        Pipeline: [path for rule in PIPELINE_RULES for path in rule.paths],
+        NotifySettings: [path for rule in RECEIVER_RULES for path in rule.paths],
     }
     return {dict(fields_of(model))[path] for model, paths in paths_by_model.items() for path in paths}
 
@@ -137,6 +137,6 @@ def test_every_field_is_classified_exactly_once():
     listed = [
         f"{model}.{name}" for table in tables for model, names in table.items() for name in names.split()
     ]
-    models = (SettingsModel, RolloutModel, FreezeModel, ReleaseSpec)
+    models = (Settings, RolloutModel, FreezeModel, ReleaseSpec)
     existing = {name for model in models for _, name in fields_of(model)}
     assert sorted([*listed, *fields_with_a_rule()]) == sorted(existing)

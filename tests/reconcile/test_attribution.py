@@ -1,6 +1,6 @@
 """Gates, status and history name the commit and the author of a change, not the source's newest."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

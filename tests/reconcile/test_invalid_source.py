@@ -118,11 +118,11 @@ def _no_branch(world: World) -> None:
 
 
 def _other_path(world: World) -> None:
-    world.configure(source=SourceSettings(str(world.source), paths=("spec",)))
+    world.configure(source=SourceSettings(url=str(world.source), paths=("spec",)))
 
 
 def _other_branch(world: World) -> None:
-    world.configure(source=SourceSettings(str(world.source), branch="mian"))
+    world.configure(source=SourceSettings(url=str(world.source), branch="mian"))
 
 
 @pytest.mark.parametrize("happened", [_emptied, _nothing, _other_path])
@@ -175,7 +175,7 @@ def test_a_policy_that_cannot_be_read_leaves_the_last_one_in_force(world: World)
 def test_one_branch_for_source_and_output_is_refused(world: World, spelled: str) -> None:
     (world.folder / "link").symlink_to(world.output)
     world.edit({"specs/chat.yaml": serving()})
-    world.configure(source=SourceSettings(spelled.format(world.output)))
+    world.configure(source=SourceSettings(url=spelled.format(world.output)))
     with pytest.raises(BadSettings, match="branch"):
         world.poll()
     assert world.log() == ["by hand"]

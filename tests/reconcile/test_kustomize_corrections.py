@@ -3,11 +3,11 @@
 Each test first publishes what earlier releases made of the source that it then commits.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.planner.state.inputs import Command
 from tests.programs import program
 from tests.reconcile.support.specs import config, policy, serving
@@ -34,7 +34,7 @@ def observed_world(world, server):
     empty_namespace(server, "serving")
     kubeconfig = world.folder / "kubeconfig"
     kubeconfig.write_text(dump(server.kubeconfig()))
-    world.configure(cluster=ClusterSettings("test", str(kubeconfig)))
+    world.configure(cluster=ClusterSettings(context="test", kubeconfig=str(kubeconfig)))
     return world
 
 

@@ -1,7 +1,7 @@
 """Pipelines that `after` connects: which revision each rolls out, and how a failure holds the others."""
 
 import random
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -53,7 +53,7 @@ def test_commits_for_a_hydrated_branch_name_the_dry_commit(world: World) -> None
     dry = "a" * 40
     metadata = {"drySha": dry, "author": "Grace <grace@example.test>"}
     world.commit({"env/prod/chat.yaml": serving(), "hydrator.metadata": json.dumps(metadata)})
-    world.configure(source=SourceSettings(str(world.source), paths=("env/prod",)))
+    world.configure(source=SourceSettings(url=str(world.source), paths=("env/prod",)))
     world.poll()
     message = gitrepo.git(world.output, "log", "-1", "--format=%B", "main")
     assert f"Source-Commit: {dry}\nSource-Author: Grace <grace@example.test>" in message

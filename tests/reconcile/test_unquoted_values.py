@@ -1,6 +1,6 @@
 """A pipeline for Flux publishes no new value of a plain file that Flux would read differently."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,7 +1,7 @@
 """An abort or a rollback rejects values, whichever commit and cluster they come with."""
 
 import socket
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml

@@ -10,7 +10,7 @@ from urllib.error import HTTPError
 from urllib.parse import quote
 from urllib.request import urlopen
 
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.service.dashboard.live_data import LiveData
 from gitops_rollout.service.dashboard.routes import Dashboard
@@ -54,7 +54,7 @@ class DashboardServer:
 def team_settings(team: Team) -> Settings:
     """Build settings for the team's repositories, with a separate cache."""
     config = settings_from_urls(str(team.source), str(team.output), {"kthena": "main"})
-    return Settings(config.pipelines, cache=str(team.folder / "page"))
+    return Settings(pipelines=config.pipelines, cache=str(team.folder / "page"))
 
 
 @contextmanager

@@ -3,18 +3,14 @@ other pipeline.
 """
 
 import json
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from gitops_rollout.api.errors import BranchProtected
-from gitops_rollout.api.settings.settings import (
-    MetricsSettings,
-    NotificationFormat,
-    NotifySettings,
-    OutputSettings,
-)
+from gitops_rollout.api.settings.integrations import MetricsSettings, NotificationFormat, NotifySettings
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.reconcile.report.failures import FailureRecord
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.http.probes import HealthProbes
@@ -55,9 +51,9 @@ def test_a_broken_pipeline_is_reported_and_silences_no_other(world, caplog):
         events.extend([json.loads(body)] if status == [200] else [])
         return status[0], {}
 
-    lab = replace(world.pipeline, name="lab", output=OutputSettings(str(world.folder / "lab.git")))
+    lab = replace(world.pipeline, name="lab", output=OutputSettings(url=str(world.folder / "lab.git")))
     with serve_post_handler(receive) as url:
-        notify = (NotifySettings("hub", NotificationFormat.CLOUD_EVENTS, url),)
+        notify = (NotifySettings(name="hub", form=NotificationFormat.CLOUD_EVENTS, url=url),)
         settings = replace(world.settings, pipelines=(lab, world.pipeline), listen=ANY_PORT, notify=notify)
         with run_service(settings, caplog) as service:
             service.tick()
@@ -96,7 +92,7 @@ def test_failing_metrics_show_until_they_answer(world, caplog):
     world.poll()
     world.later(minutes=15)
     with serve_post_handler(lambda _: answers[-1]) as url:
-        world.configure(metrics=MetricsSettings(url))
+        world.configure(metrics=MetricsSettings(url=url))
         assert failure_codes(world.replica()) == ["METRICS_UNAVAILABLE"]
         with run_service(replace(world.settings, listen=ANY_PORT), caplog) as service:
             for _ in range(2):

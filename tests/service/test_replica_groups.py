@@ -30,9 +30,11 @@ class SharedLeases:
 
 def join_group(groups, me, name, root):
     """Renew the lease of a process with one pipeline, and return the peers that it sees."""
-    pipeline = Pipeline(name, SourceSettings("/specs"), OutputSettings("/output", root=root))
+    pipeline = Pipeline(
+        name=name, source=SourceSettings(url="/specs"), output=OutputSettings(url="/output", root=root)
+    )
     replicas = ReplicaMembership(me, SharedLeases(me, groups))
-    JobScheduler(ServiceJobs(ActiveSettings(Settings((pipeline,))), replicas)).renew_lease("")
+    JobScheduler(ServiceJobs(ActiveSettings(Settings(pipelines=(pipeline,))), replicas)).renew_lease("")
     return replicas.live_peers
 
 
@@ -46,12 +48,14 @@ def test_process_with_another_root_or_pipeline_name_is_not_a_peer(name, root, pe
 
 
 def test_a_replica_owns_nothing_while_one_of_an_early_release_runs():
-    pipeline = Pipeline("a", SourceSettings("/specs"), OutputSettings("https://git.test/output"))
+    pipeline = Pipeline(
+        name="a", source=SourceSettings(url="/specs"), output=OutputSettings(url="https://git.test/output")
+    )
     groups = defaultdict(dict)
     early_group = hashlib.sha256(b"git.test/output main").hexdigest()[:16]
     groups[early_group]["old"] = "renewed"
     jobs = ServiceJobs(
-        ActiveSettings(Settings((pipeline,))), ReplicaMembership("new", SharedLeases("new", groups))
+        ActiveSettings(Settings(pipelines=(pipeline,))), ReplicaMembership("new", SharedLeases("new", groups))
     )
     scheduler = JobScheduler(jobs)
     scheduler.renew_lease("")
@@ -116,10 +120,16 @@ def test_a_replica_that_can_read_but_not_push_tries_ever_less_often():
 
 
 def test_a_replica_whose_pass_fails_marks_its_lease(tmp_path):
-    pipeline = Pipeline("a", SourceSettings(str(tmp_path / "no")), OutputSettings(str(tmp_path / "none")))
+    pipeline = Pipeline(
+        name="a",
+        source=SourceSettings(url=str(tmp_path / "no")),
+        output=OutputSettings(url=str(tmp_path / "none")),
+    )
     groups = defaultdict(dict)
     replicas = ReplicaMembership("one", SharedLeases("one", groups))
-    jobs = ServiceJobs(ActiveSettings(Settings((pipeline,), cache=str(tmp_path / "cache"))), replicas)
+    jobs = ServiceJobs(
+        ActiveSettings(Settings(pipelines=(pipeline,), cache=str(tmp_path / "cache"))), replicas
+    )
     marks = []
     for _ in range(2):
         jobs.poll_pipeline("a")

@@ -15,8 +15,12 @@ from gitops_rollout.service.trigger import Trigger
 
 
 def test_a_request_just_as_a_pass_ends_starts_another(tmp_path, monkeypatch):
-    pipeline = Pipeline("one", SourceSettings(str(tmp_path / "a")), OutputSettings(str(tmp_path / "b")))
-    settings = Settings((pipeline,), interval=3600, cache=str(tmp_path / "cache"))
+    pipeline = Pipeline(
+        name="one",
+        source=SourceSettings(url=str(tmp_path / "a")),
+        output=OutputSettings(url=str(tmp_path / "b")),
+    )
+    settings = Settings(pipelines=(pipeline,), interval=3600, cache=str(tmp_path / "cache"))
     ended, dropped, record_end = Queue(), Event(), Liveness.record_end
 
     def end_slowly(liveness, name):

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from gitops_rollout.workloads.protocol import Kind
 from tests import gitrepo

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.installation import build_installation

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.pod_settings import build_pod_settings
 from gitops_rollout.setup.install.folder import open_folder
@@ -421,7 +421,7 @@ def test_printed_commands_give_the_service_a_working_account(user, server, stagi
     assert may("create pods --subresource=proxy -n serving")
     assert not may("create pods --subresource=proxy -n kube-system")
     assert not may("create clusterrolebindings")
-    assert "Deployment" in read_cluster(ClusterSettings("staging", str(written))).served
+    assert "Deployment" in read_cluster(ClusterSettings(context="staging", kubeconfig=str(written))).served
 
     staging.ask("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/gitops-rollout-observe")
     wait_until(lambda: not may("list pods -n gitops-rollout"))

@@ -1,7 +1,7 @@
 """A broken file or build holds the workloads that it may configure, and no others."""
 
 import json
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml

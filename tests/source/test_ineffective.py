@@ -1,12 +1,12 @@
 """Policy fields, freezes and names that have no effect get a warning, and their effective twins get none."""
 
 from contextlib import ExitStack
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
 
 import pytest
 
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.preview.diff.read_side import read_side
 from gitops_rollout.source.ineffective import audit_source, lint_ended_freezes, lint_source
 from gitops_rollout.source.lint.fields import RULES

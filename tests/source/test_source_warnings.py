@@ -1,6 +1,6 @@
 """Warnings that need more than one document, and the commands that show the warnings about manifests."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

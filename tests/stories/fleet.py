@@ -12,13 +12,8 @@ from unittest.mock import patch
 
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.errors import Refused
-from gitops_rollout.api.settings.settings import (
-    ClusterSettings,
-    OutputSettings,
-    Pipeline,
-    Settings,
-    SourceSettings,
-)
+from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Settings, SourceSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cli.approval import approve_gate
 from gitops_rollout.cli.delivery import Delivery
@@ -81,19 +76,19 @@ class Fleet:
         """Start the service with these pipelines."""
         pipelines = [
             Pipeline(
-                name,
-                SourceSettings(str(self.folder / "source.git"), paths=(f"envs/{name}",)),
-                OutputSettings(str(self.folder / "output.git"), root=name),
+                name=name,
+                source=SourceSettings(url=str(self.folder / "source.git"), paths=(f"envs/{name}",)),
+                output=OutputSettings(url=str(self.folder / "output.git"), root=name),
                 kthena=Kthena.MAIN,
                 after=earlier,
-                cluster=ClusterSettings(name, dry_run=False) if self.setup.observes else None,
+                cluster=ClusterSettings(context=name, dry_run=False) if self.setup.observes else None,
                 one_of_several=len(after) > 1,
             )
             for name, earlier in after.items()
         ]
         # The stand-in needs some file as its binary, and never runs it.
         binary = program("kustomize") if self.setup.kustomize == "real" else sys.executable
-        settings = Settings(tuple(pipelines), cache=str(self.folder), kustomize=binary)
+        settings = Settings(pipelines=tuple(pipelines), cache=str(self.folder), kustomize=binary)
         self.runners = {pipeline.name: self._open(settings, pipeline) for pipeline in pipelines}
 
     def _open(self, settings, pipeline):

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import Counter
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
 from random import Random
 
@@ -12,7 +12,7 @@ import pytest
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.metric_window import Soak
@@ -122,7 +122,7 @@ def test_the_simulated_engine_counts_as_vllm_does(span, name):
     _, request, model = SCENARIOS[name]
     moments = [datetime.fromtimestamp(second, UTC) for second in span]
     recorder = simulate(request, model, span)
-    client = PrometheusClient(MetricsSettings(monitoring.URL), 20)
+    client = PrometheusClient(MetricsSettings(url=monitoring.URL), 20)
     queries = list_queries(name)
     real = [summarize(client.at(query, moments)) for query in queries]
     assert any(totals for totals, _ in real)

@@ -5,9 +5,9 @@ from typing import Annotated
 
 from pydantic import AfterValidator, Field, model_validator
 
-from gitops_rollout.api.settings.credentials_schema import optional_secret
-from gitops_rollout.api.settings.field_types import LocalPath, StrictModel, Text
-from gitops_rollout.api.settings.settings import ChartRepository
+from gitops_rollout.api.settings.credentials import Secret, optional_secret
+from gitops_rollout.api.settings.field_types import LocalPath, Text
+from gitops_rollout.api.value_model import ValueModel
 
 _URL = re.compile(
     r"((?:oci|https?)://(?:\w[-.\w]*|\[[:\da-f]+\])(?::\d+)?)((?:/[-\w~][-.\w~+]*)*)/*",
@@ -24,7 +24,7 @@ def normalize_chart_url(url: str) -> str:
     return match[1].lower() + match[2]
 
 
-class ChartRepositoryModel(StrictModel):
+class ChartRepository(ValueModel):
     """A Helm repository or an OCI registry."""
 
     url: Annotated[str, AfterValidator(normalize_chart_url)] = Field(
@@ -46,7 +46,7 @@ class ChartRepositoryModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _check_options(self) -> ChartRepositoryModel:
+    def _check_options(self) -> ChartRepository:
         username = (self.username_file, self.username_env)
         password = (self.password_file, self.password_env)
         if all(username) or all(password):
@@ -59,11 +59,10 @@ class ChartRepositoryModel(StrictModel):
             raise ValueError("caFile has no effect without TLS; remove it")
         return self
 
-    def settings(self) -> ChartRepository:
-        return ChartRepository(
-            url=self.url,
-            username=optional_secret(self.username_file, self.username_env),
-            password=optional_secret(self.password_file, self.password_env),
-            ca_file=self.ca_file,
-            plain_http=self.plain_http,
-        )
+    @property
+    def username(self) -> Secret | None:
+        return optional_secret(self.username_file, self.username_env)
+
+    @property
+    def password(self) -> Secret | None:
+        return optional_secret(self.password_file, self.password_env)

@@ -1,13 +1,11 @@
-"""The base model and the validated field types (URLs, durations, addresses) of the settings file."""
+"""The validated field types (URLs, durations, addresses) of the settings file."""
 
 import re
 from collections.abc import Callable
 from typing import Annotated
 
-from pydantic import AfterValidator, BeforeValidator, ConfigDict, Field, ValidationInfo, WithJsonSchema
-from pydantic.alias_generators import to_camel
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, WithJsonSchema
 
-from gitops_rollout.api.base_model import AnyCaseModel
 from gitops_rollout.api.controllers import Dynamo, Kthena, parse_dynamo_mode, parse_kthena_version
 from gitops_rollout.api.duration import parse_duration_value
 from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
@@ -18,7 +16,14 @@ from gitops_rollout.api.settings.locations import (
     normalize_folder,
 )
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule, parse_relaxed_rule
-from gitops_rollout.api.settings.settings import check_field_path
+from gitops_rollout.api.value_model import Items
+
+
+def check_field_path(path: str) -> str:
+    """Accept the path of a field below `spec`. Raises ValueError, which explains the syntax."""
+    if not re.fullmatch(r"spec(\.[A-Za-z0-9_-]+|\[\d*\])+", path):
+        raise ValueError(f"{path!r} is not a field path; write it as messages show it, such as spec.x.y")
+    return path
 
 
 def _expand_home(value: str, info: ValidationInfo) -> str:
@@ -26,7 +31,7 @@ def _expand_home(value: str, info: ValidationInfo) -> str:
     return str(info.context(value)) if info.context else value
 
 
-def _normalize_paths(value: list[str]) -> tuple[str, ...]:
+def _normalize_paths(value: tuple[str, ...]) -> tuple[str, ...]:
     if not value:
         raise ValueError("name at least one folder; . is the whole repository")
     return tuple(sorted({normalize_folder(path) for path in value}))
@@ -75,15 +80,7 @@ Number = Annotated[int, Field(ge=1)]
 FieldPath = Annotated[str, AfterValidator(check_field_path)]
 
 
-class StrictModel(AnyCaseModel):
-    """Base model for the settings file: camelCase keys, no unknown fields, no coercion, immutable."""
-
-    model_config = ConfigDict(
-        extra="forbid", strict=True, frozen=True, alias_generator=to_camel, defer_build=True
-    )
-
-
-Paths = Annotated[list[str], AfterValidator(_normalize_paths)]
+Paths = Annotated[Items[str], AfterValidator(_normalize_paths)]
 Root = Annotated[str, AfterValidator(_normalize_root)]
 KthenaName = Annotated[Kthena | None, _optional(parse_kthena_version)]
 DynamoName = Annotated[Dynamo | None, _optional(parse_dynamo_mode)]

@@ -5,19 +5,18 @@ reported, so the rules read the file's content as well as the validated `Setting
 the source, such as `knownFields`, are checked in `source.ineffective`.
 """
 
+import copy
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from operator import attrgetter
 
 from gitops_rollout.api.json_values import Json, at, sequence
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.credentials import GitHubApp
+from gitops_rollout.api.settings.integrations import ForgeSettings, NotificationFormat, NotifySettings
 from gitops_rollout.api.settings.locations import repository_id
 from gitops_rollout.api.settings.relaxed_rules import why_never_matches
 from gitops_rollout.api.settings.settings import (
-    ForgeSettings,
-    GitHubApp,
-    NotificationFormat,
-    NotifySettings,
     OutputSettings,
     Pipeline,
     Settings,
@@ -210,8 +209,8 @@ def with_origins(settings: Settings, content: Json, file: str) -> Settings:
         found = (*_apply_rules(PIPELINE_RULES, pipeline, written), *_lint_relaxed_rules(pipeline))
         own = (warning.under(path) for warning in found)
         warnings = tuple(warning.within(file, 0) for warning in (*own, *shared))
-        pipelines.append(replace(pipeline, origin=SettingsOrigin(file, path, warnings)))
-    return replace(settings, pipelines=tuple(pipelines))
+        pipelines.append(copy.replace(pipeline, origin=SettingsOrigin(file, path, warnings)))
+    return copy.replace(settings, pipelines=tuple(pipelines))
 
 
 def _lint_relaxed_rules(pipeline: Pipeline) -> Iterator[Problem]:

@@ -1,17 +1,58 @@
-"""The settings of an installation, as frozen values.
+"""The settings of an installation.
 
 `Settings` is the root. It holds one `Pipeline` for each pair of a source (the branch in which users keep
-their specs) and an output (the branch that the service writes for Argo CD or Flux). `read_settings` builds
-these values from the settings file.
+their specs) and an output (the branch that the service writes for Argo CD or Flux). Durations are in seconds.
+
+Class docstrings and field descriptions are user documentation: they are copied into the JSON Schema.
 """
 
-import re
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 from enum import StrEnum
+from itertools import combinations
+from typing import Annotated, Self
+from urllib.parse import urlsplit
 
-from gitops_rollout.api.controllers import Dynamo, Kthena
+from pydantic import Field, model_validator
+
+from gitops_rollout.api.pipeline_graph import list_watched
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
+from gitops_rollout.api.settings.credentials import (
+    AuthSettings,
+    Credentials,
+    CredentialsPair,
+    Signers,
+    Signing,
+    WebhookSettings,
+)
+from gitops_rollout.api.settings.field_types import (
+    Address,
+    Branch,
+    Duration,
+    DynamoName,
+    DynamoVersion,
+    FieldPath,
+    KthenaName,
+    Line,
+    LocalPath,
+    Name,
+    Number,
+    Paths,
+    RelaxedRuleEntry,
+    Root,
+    Text,
+    Url,
+)
+from gitops_rollout.api.settings.integrations import (
+    ClusterSettings,
+    ForgeSettings,
+    MetricsSettings,
+    NotifySettings,
+    OtherCluster,
+)
+from gitops_rollout.api.settings.locations import folders_overlap, same_repository
+from gitops_rollout.api.value_model import UNCOMPARED, Choice, Derived, Items, ValueModel, from_list
 
 
 class PassthroughMode(StrEnum):
@@ -24,232 +65,8 @@ class PassthroughMode(StrEnum):
 class ConfigMapMode(StrEnum):
     """Whether the ConfigMaps that a workload's pods use are part of its revision."""
 
-    UNVERSIONED = "Unversioned"
     VERSIONED = "Versioned"
-
-
-def check_field_path(path: str) -> str:
-    """Accept the path of a field below `spec`. Raises ValueError, which explains the syntax."""
-    if not re.fullmatch(r"spec(\.[A-Za-z0-9_-]+|\[\d*\])+", path):
-        raise ValueError(f"{path!r} is not a field path; write it as messages show it, such as spec.x.y")
-    return path
-
-
-@dataclass(frozen=True, slots=True)
-class Secret:
-    """A reference to a secret: either a file or an environment variable. It is read at each use."""
-
-    file: str | None = None
-    env: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class GitHubApp:
-    """A GitHub App: its client ID or number, and the file with its private key."""
-
-    id: str
-    key_file: str
-
-
-@dataclass(frozen=True, slots=True)
-class Credentials:
-    """Credentials for one Git remote: a user name with a password or token, or an SSH key and known hosts."""
-
-    username: Secret | None = None
-    password: Secret | GitHubApp | None = None
-    ssh_key_file: str | None = None
-    known_hosts_file: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Signing:
-    """The private key that signs our commits: the file of an exported GPG key, or of an SSH key."""
-
-    file: str
-    gpg: bool = False
-    passphrase_file: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Signers:
-    """The trusted signers of commits: an SSH allowed signers file, exported GPG keys, or both."""
-
-    ssh_file: str | None = None
-    gpg_file: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class SourceSettings:
-    """The repository and branch in which users keep their specs."""
-
-    url: str
-    branch: str = "main"
-    paths: tuple[str, ...] = ("specs",)
-    """The folders to read, normalised and none inside another. "" is the whole repository."""
-    credentials: Credentials | None = None
-    signatures: Signers | None = None
-    """If set, a source commit is used only if one of these signers has signed it."""
-    ca_file: str | None = None
-    """The certificate authority that git trusts for this URL; None: the system's."""
-    inner_paths: tuple[str, ...] = ()
-    """The configured folders that lie inside `paths`. They are built even if no kustomization lists them."""
-
-
-@dataclass(frozen=True, slots=True)
-class OutputSettings:
-    """The repository and branch that the service writes to. All of its files are below `root`."""
-
-    url: str
-    branch: str = "main"
-    root: str = "rollouts"
-    credentials: Credentials | None = None
-    flux: bool = False
-    """Whether to list each folder under `_flux`, so that Flux applies it separately."""
-    ca_file: str | None = None
-    """The certificate authority that git trusts for this URL; None: the system's."""
-    foreign_roots: tuple[str, ...] = ()
-    """The folders of the branch that installations with other settings write."""
-
-    @property
-    def branch_and_root(self) -> str:
-        """Return `branch:root`, which distinguishes several outputs in one repository."""
-        return f"{self.branch}:{self.root}"
-
-
-@dataclass(frozen=True, slots=True)
-class ProbeKey:
-    """The file with the API key that the probe sends to the pods of a namespace, or of one workload in it."""
-
-    namespace: str
-    workload: str
-    file: str
-
-
-@dataclass(frozen=True, slots=True)
-class ProbeTls:
-    """How the probe verifies the pods of a namespace, or of one workload in it, that serve HTTPS."""
-
-    namespace: str
-    workload: str
-    ca_file: str | None
-    server_name: str | None
-
-
-@dataclass(frozen=True, slots=True)
-class ClusterSettings:
-    """A cluster: a kubeconfig context, or the cluster in which the service runs."""
-
-    context: str | None = None
-    """None selects the cluster in which the service runs, through its service account."""
-    kubeconfig: str | None = None
-    """None selects $KUBECONFIG, or else ~/.kube/config."""
-    namespace: str = "gitops-rollout"
-    """The service's own namespace, in which it records what it applied last."""
-    observe: bool = True
-    """Whether observations of the cluster confirm rollout steps.
-
-    Otherwise users confirm them by merging, and only the `status` command reads the cluster.
-    """
-    router_credentials: str | None = None
-    """The folder of router credentials, with one subfolder per namespace; None: no router is called."""
-    status: bool = False
-    """Whether to publish each rollout's status in the cluster as a RevisionRollout, with events."""
-    optional: bool = field(default=False, repr=False)
-    """Set for interactive commands: missing credentials make the cluster unavailable, not misconfigured.
-
-    It is not in the repr, so that such a command and the service can share a cache.
-    """
-    dry_run: bool = True
-    """Whether the API server checks each step in a dry run before its gate opens."""
-    probe_keys: tuple[ProbeKey, ...] = ()
-    probe_tls: tuple[ProbeTls, ...] = field(default=(), kw_only=True)
-    publish_container_output: bool = False
-    """Whether a failed container's last words may appear in Git, pull requests and notifications."""
-
-    def is_same_place(self, other: ClusterSettings | None) -> bool:
-        """Return whether both certainly name one cluster. Two contexts may do so too."""
-        return other is not None and (self.context, self.kubeconfig) == (other.context, other.kubeconfig)
-
-
-@dataclass(frozen=True, slots=True)
-class MetricsSettings:
-    """A Prometheus server, or one with the same HTTP API (Thanos, Mimir)."""
-
-    url: str
-    """Without `/api/v1` and without a trailing slash."""
-    token: Secret | None = None
-    username: Secret | None = None
-    password: Secret | None = None
-    ca_file: str | None = None
-    """The certificate authority to trust; None: the system's."""
-    headers: tuple[tuple[str, str], ...] = ()
-    """Extra request headers, such as X-Scope-OrgID to select a tenant. Never secrets."""
-    match_labels: tuple[tuple[str, str], ...] = ()
-    """The labels, with their values, that mark this pipeline's cluster in a shared Prometheus."""
-
-
-@dataclass(frozen=True, slots=True)
-class ChartRepository:
-    """A URL at and below which charts may be fetched, and the login for it."""
-
-    url: str
-    username: Secret | None = None
-    password: Secret | None = None
-    ca_file: str | None = None
-    plain_http: bool = False
-
-
-class NotificationFormat(StrEnum):
-    """The payload format that a receiver of notifications expects."""
-
-    CLOUD_EVENTS = "CloudEvents"
-    SLACK = "Slack"
-    TEAMS = "Teams"
-
-
-@dataclass(frozen=True, slots=True)
-class NotifySettings:
-    """One receiver of notifications. `name` identifies it in messages."""
-
-    name: str
-    form: NotificationFormat
-    url: str = ""
-    url_file: str | None = None
-    """The file that holds the URL, if the URL is itself a secret. `url` is then empty."""
-    secret_file: str | None = None
-    """The file with the key that signs notifications; None: they are not signed."""
-    ca_file: str | None = None
-
-
-class ForgeKind(StrEnum):
-    """The software that a forge runs."""
-
-    GITEA = "gitea"
-    FORGEJO = "forgejo"
-    GITHUB = "github"
-    GITLAB = "gitlab"
-
-
-@dataclass(frozen=True, slots=True)
-class ForgeSettings:
-    """The forge that hosts a repository, and the options for the pull requests opened there."""
-
-    url: str
-    """The forge's web URL, without a trailing slash."""
-    repository: str
-    """The repository's path, such as `platform/rollouts`."""
-    token: Secret | GitHubApp
-    ca_file: str | None = None
-    """The certificate authority to trust; None: the system's."""
-    kind: ForgeKind = ForgeKind.GITEA
-    labels: tuple[str, ...] = ()
-    reviewers: tuple[str, ...] = ()
-    specs: str = ""
-    """The web URL of the source repository; empty if unknown."""
-    remind_after: int = 0
-    """Seconds of inactivity on a mergeable gate after which one reminder is posted; 0: never."""
-    independent_approval: bool = False
-    """Whether a gate's commit status needs an approver other than the author of the source change."""
+    UNVERSIONED = "Unversioned"
 
 
 @dataclass(frozen=True, slots=True)
@@ -262,69 +79,218 @@ class SettingsOrigin:
     """The warnings about its settings, and about those that all pipelines share."""
 
 
-@dataclass(frozen=True, slots=True)
-class Pipeline:
-    """One source, one output branch, and the settings for the workloads that flow between them."""
+class SourceSettings(ValueModel):
+    """The repository and branch in which users keep their specs."""
 
-    name: str
-    source: SourceSettings
-    output: OutputSettings
-    default_namespace: str = "default"
-    default_policy: str | None = None
-    others: PassthroughMode = PassthroughMode.PUBLISH
-    """Whether objects other than workloads, such as ConfigMaps, are copied to the output."""
-    secrets: bool = False
-    """Whether plain Secrets of the source are published like other objects."""
-    kthena: Kthena | None = None
-    """None: not configured, so v1.0 is assumed."""
-    dynamo: Dynamo | None = None
-    """None: not configured, so it is inferred from each DynamoGraphDeployment, assuming the worse case when
-    in doubt.
-    """
-    known_fields: tuple[str, ...] = ()
-    """Fields that the cluster's CRDs have and our copies lack, such as `spec.template.roles.fancy`."""
-    gate_group: bool = False
-    """Whether workloads changed by one commit share a single gate for the same step."""
-    max_concurrent: int | None = None
-    """How many workloads may roll out at once; None: no limit."""
-    confirm_deletion: tuple[str, ...] = ()
-    """Workloads to delete despite the guard against mass deletion, written as `ms/chat -n serving`."""
-    cluster: ClusterSettings | None = None
-    """None: the pipeline has no access to a cluster."""
-    after: tuple[str, ...] = ()
-    """The pipelines in which a revision must be stable before it rolls out in this one."""
-    metrics: MetricsSettings | None = None
-    """None: gates list the checks for reviewers, and the service does not run them."""
-    forge: ForgeSettings | None = None
-    """None: gates are plain branches, which users merge with git."""
-    previews: ForgeSettings | None = None
-    """The forge on which source pull requests get a preview of their effect; None: no previews."""
-    apply: bool = False
-    """Whether the service applies the output to `cluster` itself, instead of Argo CD or Flux."""
-    allowed_namespaces: tuple[str, ...] | None = None
-    """The namespaces that the source may write to; None: all."""
-    allowed_cluster_kinds: tuple[str, ...] | None = None
-    """The cluster-scoped kinds that the source may hold; None: all, or none if namespaces are restricted."""
-    one_of_several: bool = False
+    url: Url = Field(description="The repository with your specs: an HTTP(S) or SSH URL, or a local path.")
+    branch: Branch = Field(default="main", description="The branch to read; main by default.")
+    paths: Paths = Field(
+        default=("specs",),
+        description="The folders to read; [specs] by default. A dot is the whole repository.",
+    )
+    """Normalised, and none inside another. "" is the whole repository."""
+    signatures: Signers | None = Field(
+        default=None,
+        description="Ignore the source while its newest commit is not signed by one of these keys.",
+    )
+    ca_file: LocalPath | None = Field(
+        default=None,
+        description="CA certificates for the Git server; by default those of a forge on that host, or the "
+        "system's.",
+    )
+    credentials: Derived[Credentials | None] = None
+    inner_paths: Derived[tuple[str, ...]] = ()
+    """The configured folders that lie inside `paths`. They are built even if no kustomization lists them."""
+
+    @model_validator(mode="after")
+    def _separate_inner_paths(self) -> Self:
+        inner = tuple(
+            path
+            for path in self.paths
+            if any(len(other) < len(path) and folders_overlap(path, other) for other in self.paths)
+        )
+        return self.with_derived(
+            paths=tuple(path for path in self.paths if path not in inner), inner_paths=inner
+        )
+
+
+class OutputSettings(ValueModel):
+    """The repository and branch that the service writes to."""
+
+    url: Url = Field(
+        description="The repository that the service writes to: an HTTP(S) or SSH URL, or a local path."
+    )
+    branch: Branch = Field(
+        default="main",
+        description="The branch to write; main by default. It must not be the source's branch.",
+    )
+    root: Root = Field(
+        default="rollouts", description="The folder that the service writes; rollouts by default."
+    )
+    foreign_roots: Items[Root] = Field(
+        default=(), description="Folders of the branch that other installations write; none by default."
+    )
+    flux: bool = Field(
+        default=False, description="List each folder of the output for Flux; false by default."
+    )
+    ca_file: LocalPath | None = Field(
+        default=None,
+        description="CA certificates for the Git server; by default those of a forge on that host, or the "
+        "system's.",
+    )
+    credentials: Derived[Credentials | None] = None
+
+    @property
+    def branch_and_root(self) -> str:
+        """Return `branch:root`, which distinguishes several outputs in one repository."""
+        return f"{self.branch}:{self.root}"
+
+
+class Pipeline(ValueModel):
+    """One pipeline."""
+
+    name: Name = Field(
+        default="default",
+        description="A unique name, which commands select with --pipeline; `default` if omitted.",
+    )
+    source: SourceSettings = Field(description="The repository, branch and folders that hold your specs.")
+    output: OutputSettings = Field(
+        description="The repository and branch that the service writes, and the cluster syncs."
+    )
+    credentials: Annotated[CredentialsPair, UNCOMPARED] = Field(
+        default=CredentialsPair(), repr=False, description="Git credentials for the source and the output."
+    )
+    """Validation hands them to `source` and `output`. Read them there."""
+    default_namespace: Name = Field(
+        default="default", description="The namespace of objects that name none; `default` if omitted."
+    )
+    default_policy: Text | None = Field(
+        default=None, description="The name of the RolloutPolicy with the lowest precedence."
+    )
+    others: Choice[PassthroughMode] = Field(
+        default=PassthroughMode.PUBLISH,
+        description="Whether to Publish (the default) or Ignore the objects that are not workloads.",
+    )
+    config_maps: Choice[ConfigMapMode] = Field(
+        default=ConfigMapMode.UNVERSIONED,
+        description="Versioned: ConfigMaps that pods use roll out as part of the revision. Unversioned by "
+        "default.",
+    )
+    secrets: bool = Field(default=False, description="Publish plain Secrets too; false by default.")
+    kthena: KthenaName = Field(
+        default=None,
+        description="The version of Kthena; v1.0 by default. A version detected in the cluster overrides it.",
+    )
+    dynamo: DynamoName = Field(
+        default=None,
+        description="What creates a graph's pods: managed, lws or grove. Inferred from each graph by "
+        "default.",
+    )
+    known_fields: Items[FieldPath] = Field(
+        default=(), description="Extra fields to accept in specs, such as spec.template.roles.fancy."
+    )
+    gate_group: bool = Field(
+        default=False,
+        description="Let workloads that one commit changes share one pull request per step; false by "
+        "default.",
+    )
+    max_concurrent: Number | None = Field(
+        default=None,
+        description="How many workloads may roll out at once, while the others queue; unlimited by default.",
+    )
+    confirm_deletion: Items[Text] = Field(
+        default=(),
+        description="Workloads and objects whose held deletion may proceed, such as ms/chat -n serving.",
+    )
+    cluster: ClusterSettings | None = Field(
+        default=None, description="The cluster to observe. Without it, reviewers confirm that pods are ready."
+    )
+    sync_cluster: OtherCluster | None = Field(
+        default=None, description="The cluster in which Flux or Argo CD runs; `cluster` by default."
+    )
+    after: Items[Name] = Field(
+        default=(), description="The pipelines that must finish a rollout first, such as [staging]."
+    )
+    metrics: MetricsSettings | None = Field(
+        default=None, description="The Prometheus server that checks query."
+    )
+    forge: ForgeSettings | None = Field(
+        default=None,
+        description="The output's forge, where gates become pull requests. Without it, gates are branches.",
+    )
+    previews: ForgeSettings | None = Field(
+        default=None, description="The source's forge, whose pull requests get a preview comment."
+    )
+    apply: bool = Field(
+        default=False,
+        description="Apply the output to the cluster directly, without Flux or Argo CD; false by default.",
+    )
+    allowed_namespaces: Items[Name] | None = Field(
+        default=None, description="The namespaces that the source may write to; all by default."
+    )
+    allowed_cluster_kinds: Items[Line] | None = Field(
+        default=None,
+        description="Cluster-scoped kinds that the source may contain; by default all, or none with "
+        "allowedNamespaces.",
+    )
+    crds: Items[LocalPath] = Field(
+        default=(),
+        description="Files or folders with CRDs to validate against; by default the cluster's, or the "
+        "bundled ones.",
+    )
+    relaxed_rules: Items[RelaxedRuleEntry] = Field(
+        default=(), description="Upstream rules that only warn, such as RANGE:spec.components.replicas."
+    )
+    dynamo_version: DynamoVersion = Field(
+        default=None,
+        description="The Dynamo release to validate against, such as v1.6; any supported release by default.",
+    )
+    chart_repositories: Items[ChartRepository] = Field(
+        default=(), description="The repositories from which charts may be fetched; none by default."
+    )
+    one_of_several: Derived[bool] = False
     """Whether its settings file has other pipelines, so that commands need `--pipeline`."""
-    config_maps: ConfigMapMode = ConfigMapMode.UNVERSIONED
-    origin: SettingsOrigin = field(default=SettingsOrigin(), compare=False, repr=False)
-    """It is not in the repr, so that the cache does not depend on the path of the settings file."""
-    config_maps_from_output: bool = False
-    """Whether `config_maps` follows the output branch, because `--source` and `--output` do not set it."""
-    crds: tuple[str, ...] = ()
-    """Local files and folders with the workloads' CRDs. They take precedence over the cluster's."""
-    relaxed_rules: tuple[RelaxedRule, ...] = ()
-    """The rules copied from upstream that only warn."""
-    dynamo_version: str | None = None
-    """The release of Dynamo's operator, such as `v1.6`; None: not configured."""
-    chart_repositories: tuple[ChartRepository, ...] = ()
-    sync_cluster: ClusterSettings | None = None
-    """The cluster in which Flux or Argo CD runs; None: `cluster`."""
-    watched: tuple[str, ...] = ()
+    watched: Derived[tuple[str, ...]] = ()
     """The pipelines before and beside it, which follow from every pipeline's `after`."""
-    is_selected: bool = field(default=False, compare=False, repr=False)
+    origin: Annotated[Derived[SettingsOrigin], UNCOMPARED] = Field(default=SettingsOrigin(), repr=False)
+    """It is not in the repr, so that the cache does not depend on the path of the settings file."""
+    config_maps_from_output: Derived[bool] = False
+    """Whether `config_maps` follows the output branch, because `--source` and `--output` do not set it."""
+    is_selected: Annotated[Derived[bool], UNCOMPARED] = Field(default=False, repr=False)
     """Whether `--pipeline` names it, so that the command runs no other."""
+
+    @model_validator(mode="after")
+    def _require_cluster_for_apply(self) -> Pipeline:
+        if self.apply and self.cluster is None:
+            raise ValueError("apply: true needs a cluster; add `cluster:` to the pipeline")
+        return self
+
+    @model_validator(mode="after")
+    def _require_separate_branches(self) -> Pipeline:
+        same = self.source.branch == self.output.branch and same_repository(self.source.url, self.output.url)
+        if same:
+            raise ValueError(
+                "source and output are one branch of one repository; give the output its own branch"
+            )
+        return self
+
+    @model_validator(mode="after")
+    def _connect_repositories(self) -> Self:
+        """Complete each repository and its forge from each other, and from the credentials."""
+        source, output, credentials = self.source, self.output, self.credentials
+        forge = self.forge and self.forge.for_repository(output.url, credentials.output, source.url)
+        previews = self.previews and self.previews.for_repository(source.url, credentials.source, source.url)
+        if previews is not None and previews.independent_approval:
+            raise ValueError("previews.independentApproval: previews are not gates; move it under forge")
+        source_ca, output_ca = (
+            side.ca_file or _forge_ca_file(side.url, forge, previews) for side in (source, output)
+        )
+        return self.with_derived(
+            source=source.with_derived(credentials=credentials.source, ca_file=source_ca),
+            output=output.with_derived(credentials=credentials.output, ca_file=output_ca),
+            forge=forge,
+            previews=previews,
+        )
 
     @property
     def label(self) -> str:
@@ -366,53 +332,108 @@ class Pipeline:
         return self.config_maps is ConfigMapMode.VERSIONED
 
 
-@dataclass(frozen=True, slots=True)
-class ReadingLimits:
-    """Limits on each file of the source. Error messages refer to them by name, such as `limits.nodes`."""
+class ReadingLimits(ValueModel):
+    """Limits on each file of the source."""
 
-    file_bytes: int = 4 * 2**20
-    depth: int = 64
-    nodes: int = 200_000
-    documents: int = 1_000
+    file_bytes: Number = Field(
+        default=4 * 2**20, description="The largest file, in bytes; 4194304 by default."
+    )
+    depth: Number = Field(default=64, description="The deepest nesting of YAML; 64 by default.")
+    nodes: Number = Field(default=200_000, description="The most YAML nodes; 200000 by default.")
+    documents: Number = Field(default=1_000, description="The most documents in one file; 1000 by default.")
 
 
-@dataclass(frozen=True, slots=True)
-class Identity:
+class Identity(ValueModel):
     """The author and committer of the service's commits."""
 
-    name: str = "gitops-rollout"
-    mail: str = "gitops-rollout@localhost"
+    name: Line = Field(
+        default="gitops-rollout", description="The name in commits; by default gitops-rollout."
+    )
+    mail: Line = Field(
+        default="gitops-rollout@localhost",
+        description="The address in commits; gitops-rollout@localhost by default.",
+    )
 
 
-@dataclass(frozen=True, slots=True)
-class Settings:
-    """The content of one settings file. Durations are in seconds."""
+class Settings(ValueModel):
+    """The settings file."""
 
-    pipelines: tuple[Pipeline, ...]
-    identity: Identity = Identity()
-    signing: Signing | None = None
-    """The key that signs our commits; None: they are not signed."""
-    interval: int = 30
-    jitter: int = 5
-    cache: str | None = None
-    """The folder for clones and other disposable data; None: the user's cache folder."""
-    limits: ReadingLimits = ReadingLimits()
-    kustomize: str | None = None
-    """The binary that builds kustomizations, kustomize or kubectl; None: the first one on PATH."""
-    timeout: int = 60
-    listen: tuple[str, int] | None = None
-    """Host and port of the dashboard, /livez and /readyz; None: `run` opens no port for them."""
-    notify: tuple[NotifySettings, ...] = ()
-    webhooks: Secret | None = None
-    """The secrets that forges sign webhooks with, one per line; None: webhooks are not accepted."""
-    replicas: ClusterSettings | None = None
-    """The cluster whose Leases divide the work among replicas of the service; None: each does all of it."""
-    auth: Secret | None = None
-    """The access tokens for the dashboard and the API, one per line; None: both are open."""
-    metrics_listen: tuple[str, int] | None = None
-    """Host and port that serve only /metrics and the probes; None: there is no such listener."""
-    helm: str | None = None
-    """The binary that renders charts; None: helm on PATH."""
+    pipelines: Annotated[tuple[Pipeline, ...], from_list(min_length=1)] = Field(
+        description="The pipelines to run. Each reads one source and writes one output."
+    )
+    identity: Identity = Field(
+        default=Identity(), description="The name and address with which the service commits."
+    )
+    signing: Signing | None = Field(
+        default=None, description="The key that signs the service's commits; unsigned by default."
+    )
+    interval: Duration = Field(default=30, description="The time between passes; 30s by default.")
+    jitter: Duration = Field(default=5, description="The random variation of the interval; 5s by default.")
+    cache: LocalPath | None = Field(
+        default=None, description="The folder for disposable clones; the user's cache folder by default."
+    )
+    limits: ReadingLimits = Field(
+        default=ReadingLimits(), description="Limits on the size of each source file."
+    )
+    kustomize: LocalPath | None = Field(
+        default=None,
+        description="The program that builds kustomizations; kustomize or kubectl on PATH by default.",
+    )
+    helm: LocalPath | None = Field(
+        default=None, description="The program that renders charts; helm on PATH by default."
+    )
+    timeout: Duration = Field(
+        default=60,
+        description="The limit for one request, or one run of git, kustomize or helm; 60s by default.",
+    )
+    listen: Address | None = Field(
+        default=None, description="HOST:PORT of the dashboard, the API and the probes; off by default."
+    )
+    notify: Items[NotifySettings] = Field(
+        default=(), description="Receivers of notifications about rollouts, such as a Slack channel."
+    )
+    webhooks: WebhookSettings | None = Field(
+        default=None, description="The secret of forge webhooks, which start a pass early. Needs listen."
+    )
+    replicas: OtherCluster | None = Field(
+        default=None,
+        description="The cluster whose Leases divide the work among several processes of the service.",
+    )
+    auth: AuthSettings | None = Field(
+        default=None, description="The tokens that protect the dashboard and the API. Needs listen."
+    )
+    metrics_listen: Address | None = Field(
+        default=None, description="HOST:PORT that serves only /metrics and the probes; off by default."
+    )
+
+    @model_validator(mode="after")
+    def _check_cross_field_rules(self) -> Settings:
+        if self.interval < 1 or self.timeout < 1:
+            raise ValueError("interval and timeout must be at least 1s")
+        names = [pipeline.name for pipeline in self.pipelines]
+        if len(set(names)) < len(names):
+            raise ValueError("pipeline names must be unique")
+        if len({receiver.name for receiver in self.notify}) < len(self.notify):
+            raise ValueError("receiver names must be unique")
+        if (invalid_name := _find_invalid_dependency(self.pipelines)) is not None:
+            raise ValueError(f"after: {invalid_name} forms a cycle, or is not a pipeline of this file")
+        if self.webhooks and not self.listen:
+            raise ValueError("webhooks need an address: write listen, too")
+        if self.auth and not self.listen:
+            raise ValueError("auth protects the dashboard and the API: write listen, too")
+        if any(_outputs_overlap(first, second) for first, second in combinations(self.pipelines, 2)):
+            raise ValueError("two pipelines write into one folder of one branch; give each its own root")
+        return self
+
+    @model_validator(mode="after")
+    def _relate_pipelines(self) -> Self:
+        related = (
+            pipeline.with_derived(
+                one_of_several=len(self.pipelines) > 1, watched=tuple(list_watched(self.after, pipeline.name))
+            )
+            for pipeline in self.pipelines
+        )
+        return self.with_derived(pipelines=tuple(related))
 
     @property
     def after(self) -> dict[str, tuple[str, ...]]:
@@ -422,3 +443,31 @@ class Settings:
     def pipeline_option(self, name: str) -> str:
         """Return the option, with a leading space, that a printed command needs to select a pipeline."""
         return f" --pipeline {name}" if len(self.pipelines) > 1 else ""
+
+
+def _find_invalid_dependency(pipelines: Sequence[Pipeline]) -> str | None:
+    """Return a pipeline name that `after` puts in or behind a cycle, or that does not exist; else None."""
+    after = {pipeline.name: set(pipeline.after) for pipeline in pipelines}
+    while ready := {name for name, predecessors in after.items() if not predecessors & after.keys()}:
+        unknown = {other for name in ready for other in after[name]} - {
+            pipeline.name for pipeline in pipelines
+        }
+        if unknown:
+            return min(unknown)
+        after = {name: predecessors for name, predecessors in after.items() if name not in ready}
+    return min(after, default=None)
+
+
+def _outputs_overlap(first: Pipeline, second: Pipeline) -> bool:
+    return (
+        first.output.branch == second.output.branch
+        and same_repository(first.output.url, second.output.url)
+        and folders_overlap(first.output.root, second.output.root)
+    )
+
+
+def _forge_ca_file(url: str, *forges: ForgeSettings | None) -> str | None:
+    """Return the caFile of a forge on the same host as a repository: git talks to the same server."""
+    host = urlsplit(url).netloc.lower()
+    trusting = (forge for forge in forges if forge is not None and forge.ca_file)
+    return next((forge.ca_file for forge in trusting if urlsplit(forge.url).netloc.lower() == host), None)

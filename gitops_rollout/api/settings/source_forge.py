@@ -1,10 +1,11 @@
 """Locate a pipeline's source repository on the forge (GitHub, GitLab or Gitea) of its output repository."""
 
-from dataclasses import replace
+import copy
 from urllib.parse import urlsplit
 
+from gitops_rollout.api.settings.integrations import ForgeSettings
 from gitops_rollout.api.settings.locations import repository_id, same_repository
-from gitops_rollout.api.settings.settings import ForgeSettings, Pipeline
+from gitops_rollout.api.settings.settings import Pipeline
 
 
 def source_forge(pipeline: Pipeline) -> ForgeSettings | None:
@@ -18,4 +19,4 @@ def source_forge(pipeline: Pipeline) -> ForgeSettings | None:
     host, _, path = repository_id(pipeline.source.url).partition("/")
     if host.partition(":")[0] != server.hostname:
         return None
-    return replace(forge, repository=path.removeprefix(f"{server.path.strip('/')}/"))
+    return copy.replace(forge, repository=path.removeprefix(f"{server.path.strip('/')}/"))

@@ -20,8 +20,8 @@ from pydantic import BaseModel, Field
 from gitops_rollout.api.errors import BadSettings, CredentialsRefused, MetricsUnavailable, NoAnswer
 from gitops_rollout.api.json_values import Json, sequence, text
 from gitops_rollout.api.metrics.scoping import scope_query
-from gitops_rollout.api.settings.settings import MetricsSettings
-from gitops_rollout.api.settings.settings import Secret as SecretSetting
+from gitops_rollout.api.settings.credentials import Secret as SecretSetting
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.infra.net.http import (
     HttpResponse,
     PostEndpoint,

@@ -20,7 +20,7 @@ from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.policy import GateMode, Policy, Proof, ReplicasFrom
 from gitops_rollout.api.policy.probe import AnswerChange, Probe
-from gitops_rollout.api.settings.settings import ProbeKey, ProbeTls
+from gitops_rollout.api.settings.integrations import ProbeKey, ProbeTls
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.probe.circumstances import Circumstances
 from gitops_rollout.checks.probe.logprobs_risk import find_logprobs_risk
@@ -360,7 +360,7 @@ def _is_running(target: Target, finder: TargetFinder) -> bool:
 
 def _read_key(keys: Iterable[ProbeKey], workload: WorkloadKey) -> str:
     """Read the workload's own API key, or else its namespace's. Raises CredentialsRefused."""
-    files = {key.workload: key.file for key in keys if key.namespace == workload.namespace}
+    files = {key.workload: key.key_file for key in keys if key.namespace == workload.namespace}
     file = files.get(workload.name) or files.get("")
     return read_key_file(file) if file else ""
 

@@ -7,6 +7,7 @@ anything. It also names the old owners, the objects of Flux and Argo CD that app
 identical objects ours. It ends with a commit in the user's checkout that retires the old owners in Git.
 """
 
+import copy
 import shlex
 import time
 from collections.abc import Iterator
@@ -23,7 +24,8 @@ from gitops_rollout.api.errors import NotReadable, Refused
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import ClusterSettings, Pipeline
+from gitops_rollout.api.settings.integrations import ClusterSettings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.options import FormatOption, OutputFormat
@@ -324,7 +326,7 @@ def _prepare_taking(runner: PipelineRunner, cluster: Applier, preview: Report) -
 
 
 def _build_adopter(pipeline: Pipeline, former_pipeline: str, variables: LiveVariables) -> Adopter:
-    resolved = replace(pipeline.output, url=resolve_repository_url(pipeline.output.url))
+    resolved = copy.replace(pipeline.output, url=resolve_repository_url(pipeline.output.url))
     return Adopter(
         resolved, restriction_of(pipeline), former_pipeline, dict if pipeline.apply else variables.substitute
     )

@@ -4,6 +4,7 @@ They use no cluster or forge, and need no settings file. To start fast in CI and
 not import the code that runs a pass.
 """
 
+import copy
 import os
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -354,7 +355,7 @@ def _create_reader(args: DiffOptions | ValidateOptions, settings: Settings, pipe
             parse_dynamo_version_option(args.dynamo_version) or pipeline.dynamo_version,
         ),
     )
-    pipeline = replace(
+    pipeline = copy.replace(
         pipeline,
         default_namespace=_parse_namespace(args.namespace) or pipeline.default_namespace,
         config_maps=args.config_maps or pipeline.config_maps,

@@ -18,7 +18,7 @@ import typer
 
 from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.json_values import at
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.commands.adopt import (
     kubectl_for,

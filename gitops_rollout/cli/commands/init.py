@@ -216,7 +216,7 @@ def init(
     )
     options.check_combination(request, commits=commit, is_dry_run=dry_run)
     timeout = _REMOTE_TIMEOUT if writes_files else _SETTINGS_ONLY_TIMEOUT
-    settings = Settings((options.validate_pipeline(pipeline),), timeout=timeout)
+    settings = Settings(pipelines=(options.validate_pipeline(pipeline),), timeout=timeout)
     with (
         console.spinner("Looking at the specs"),
         open_specs(settings, checkout, source_branch, prefers_main=not writes_files) as opened,

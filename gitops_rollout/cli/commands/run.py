@@ -1,7 +1,7 @@
 """The `run` command: set up logging and start the long-running `Service`."""
 
+import copy
 import logging
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Annotated
@@ -58,4 +58,4 @@ def _load_with_default(metrics_listen: str | None, config: Path | None, path: Pa
         default = None if metrics_listen is None else TypeAdapter(Address).validate_python(metrics_listen)
     except ValidationError:
         raise BadSettings("--metrics-listen: write a host and a port, such as 0.0.0.0:9464") from None
-    return replace(settings, metrics_listen=settings.metrics_listen or default)
+    return copy.replace(settings, metrics_listen=settings.metrics_listen or default)

@@ -90,7 +90,7 @@ def plan_adoption(
     output: Output, cluster: Applier, *, take: bool = False, adopter: Adopter | None = None
 ) -> Mapping[str, Adoption]:
     """Dry-run every folder of the output. With `take`, also adopt the identical objects of other tools."""
-    adopter = adopter or Adopter(OutputSettings(""))
+    adopter = adopter or Adopter(OutputSettings(url=""))
     inventory = read_inventory(output, adopter.output_settings, cluster)
     inventory = _require(inventory.save(cluster)) if take else inventory
     action: ObjectAction = adopt_object if take else dry_run_object

@@ -78,7 +78,7 @@ class BranchApplier:
         """Apply and prune until the cluster matches the commit. Raises ClusterUnavailable."""
         # Find the folders that changed or drifted.
         published = manifest_folders(self.output)
-        output_settings = OutputSettings(self.url, self.branch.removeprefix("refs/heads/"))
+        output_settings = OutputSettings(url=self.url, branch=self.branch.removeprefix("refs/heads/"))
         inventory = read_inventory(self.output, output_settings, self.cluster)
         drift = DriftCheck(self.cluster)
         selected = self._select_folders()

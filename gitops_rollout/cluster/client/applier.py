@@ -20,7 +20,7 @@ from kubernetes.dynamic.exceptions import (
 from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
 from gitops_rollout.api.semantics.canonical import canonical_bytes
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.apply.inventory import (
     MANAGER,
     InventoryRecord,

@@ -36,7 +36,7 @@ from urllib3 import HTTPHeaderDict
 from urllib3.exceptions import HTTPError
 
 from gitops_rollout.api.errors import BadSettings, ClusterUnavailable, NotPermitted, NotServed
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.infra.net.retry_after import Pauses, parse_retry_after
 from gitops_rollout.infra.net.tls import accept_private_authorities
 

@@ -15,7 +15,7 @@ from typing import Any
 from kubernetes.dynamic.exceptions import NotFoundError
 
 from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import APPLY_PATCH, Connection, api_errors
 
 GROUP = "gitops-rollout.io/replicas"

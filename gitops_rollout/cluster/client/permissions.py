@@ -12,7 +12,7 @@ from pathlib import Path
 from gitops_rollout.api.errors import NotServed
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.api.rbac import Permission
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
 
 _REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"

@@ -5,7 +5,7 @@ import ssl
 from requests.utils import should_bypass_proxies
 
 from gitops_rollout.api.errors import BadSettings, ClusterUnavailable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import load_client_configuration, path_segment
 from gitops_rollout.infra.net.pod_proxy import PodProxy
 from gitops_rollout.infra.net.tls import create_tls_context

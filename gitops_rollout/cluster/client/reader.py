@@ -22,7 +22,7 @@ from pydantic import TypeAdapter
 from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
 from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_json, sequence, text
 from gitops_rollout.api.semantics.canonical import canonical_bytes
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.cluster.apply.inventory import MANAGER
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text

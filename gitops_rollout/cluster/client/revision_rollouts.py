@@ -13,7 +13,7 @@ from kubernetes.dynamic.exceptions import DynamicApiError, NotFoundError
 
 from gitops_rollout.api.errors import NotReadable
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.apply.inventory_config_maps import PIPELINE, status_annotations
 from gitops_rollout.cluster.apply.ownership import Owner

@@ -16,7 +16,7 @@ from urllib3.exceptions import ReadTimeoutError
 
 from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.connection import Connection, api_errors
 from gitops_rollout.cluster.client.reader import trim_pod
 

@@ -5,7 +5,8 @@ cached in a file. If the CRD changes to another version later, the pass that not
 as unknown and advances nothing on them, and the next pass plans with the new version.
 """
 
-from dataclasses import dataclass, replace
+import copy
+from dataclasses import dataclass
 from pathlib import Path
 
 from gitops_rollout.api.controllers import LATEST_KTHENA, Kthena
@@ -54,7 +55,7 @@ class ControllerVersions:
         """Return the pipeline with the detected version, if its configured one does not match the CRD."""
         if not self.detected or pipeline.kthena in self.detected:
             return pipeline
-        return replace(pipeline, kthena=self.detected[0])
+        return copy.replace(pipeline, kthena=self.detected[0])
 
     def check_mismatch(self, pipeline: Pipeline, kind: Kind, crd: Object) -> str:
         """Check the live CRD against the pipeline's Kthena version.

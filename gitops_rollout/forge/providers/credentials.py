@@ -9,8 +9,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.settings.settings import Credentials, GitHubApp
-from gitops_rollout.api.settings.settings import Secret as SecretReference
+from gitops_rollout.api.settings.credentials import Credentials, GitHubApp
+from gitops_rollout.api.settings.credentials import Secret as SecretReference
 from gitops_rollout.infra.git.remote import HttpCredentials, Remote, SshCredentials
 from gitops_rollout.infra.net.secrets import SecretReader, Token
 

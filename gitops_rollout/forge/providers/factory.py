@@ -7,7 +7,8 @@ rate-limit budget.
 from collections.abc import Callable, Mapping
 from functools import cache
 
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, GitHubApp, Secret
+from gitops_rollout.api.settings.credentials import GitHubApp, Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers import gitea, github, gitlab
 from gitops_rollout.forge.providers.api_client import AuthHeaders, ForgeApi
 from gitops_rollout.forge.providers.credentials import HostedRepository, token_from_settings

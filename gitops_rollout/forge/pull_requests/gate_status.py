@@ -20,7 +20,7 @@ from gitops_rollout.api.errors import (
 )
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.pull_request import CommitState, PullRequest, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeKind
+from gitops_rollout.api.settings.integrations import ForgeKind
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
 from gitops_rollout.infra.ports import Forge
 from gitops_rollout.output.gates.metadata import GateBranch

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from gitops_rollout.api.errors import NotSigned
-from gitops_rollout.api.settings.settings import Signing
+from gitops_rollout.api.settings.credentials import Signing
 from gitops_rollout.infra.git.delegating import DelegatingRepository
 from gitops_rollout.infra.git.keyring import Keyring, temporary_keyring
 from gitops_rollout.infra.git.objects import run_in_clone
@@ -48,7 +48,9 @@ class SigningRepository(DelegatingRepository):
                 if problem := keyring.verify_commits(self._clone, signed):
                     raise NotSigned(f"git rejects its signature: {problem}")
         except NotSigned as error:
-            raise NotSigned(f"signing: {self._key.file} cannot sign, so nothing is pushed: {error}") from None
+            raise NotSigned(
+                f"signing: {self._key.key_file} cannot sign, so nothing is pushed: {error}"
+            ) from None
         return signed
 
     def _with_signature(self, commit: str, sign: Sign) -> str:
@@ -65,9 +67,9 @@ class SigningRepository(DelegatingRepository):
 def _signing(key: Signing) -> Iterator[tuple[Keyring, Sign]]:
     """Yield a keyring that trusts only this key, and a function that signs with it."""
     with temporary_keyring() as keyring:
-        if key.gpg:
-            keyring.import_gpg_keys(Path(key.file))
-            secret = ("--passphrase-file", key.passphrase_file) if key.passphrase_file else ()
+        if key.gpg_key_file:
+            keyring.import_gpg_keys(Path(key.key_file))
+            secret = ("--passphrase-file", key.gpg_passphrase_file) if key.gpg_passphrase_file else ()
             options = ("--batch", "--no-tty", "--quiet", "--pinentry-mode", "loopback", *secret)
             yield (
                 keyring,
@@ -75,11 +77,11 @@ def _signing(key: Signing) -> Iterator[tuple[Keyring, Sign]]:
             )
         else:
             keyring.add_ssh_signers(
-                _ALLOWED_SIGNER_PREFIX + keyring.run("ssh-keygen", "-y", "-P", "", "-f", key.file)
+                _ALLOWED_SIGNER_PREFIX + keyring.run("ssh-keygen", "-y", "-P", "", "-f", key.key_file)
             )
             yield (
                 keyring,
                 lambda payload: keyring.run(
-                    "ssh-keygen", "-Y", "sign", "-n", "git", "-f", key.file, stdin=payload
+                    "ssh-keygen", "-Y", "sign", "-n", "git", "-f", key.key_file, stdin=payload
                 ),
             )

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from gitops_rollout.api.errors import NotSigned, RepositoryUnfit
-from gitops_rollout.api.settings.settings import Signers
+from gitops_rollout.api.settings.credentials import Signers
 from gitops_rollout.infra.git.delegating import DelegatingRepository
 from gitops_rollout.infra.git.keyring import temporary_keyring
 from gitops_rollout.infra.ports import SourceRepository
@@ -42,12 +42,12 @@ class VerifyingRepository(DelegatingRepository):
     def _signature_problem(self, commit: str) -> str:
         try:
             with temporary_keyring() as keys:
-                if self._signers.ssh_file:
-                    keys.add_ssh_signers(Path(self._signers.ssh_file).read_bytes())
-                if self._signers.gpg_file:
-                    keys.import_gpg_keys(Path(self._signers.gpg_file))
+                if self._signers.allowed_signers_file:
+                    keys.add_ssh_signers(Path(self._signers.allowed_signers_file).read_bytes())
+                if self._signers.gpg_keys_file:
+                    keys.import_gpg_keys(Path(self._signers.gpg_keys_file))
                 return keys.verify_commits(self._clone, [commit])
         except OSError as error:
-            return f"{self._signers.ssh_file} cannot be read: {error.strerror}"
+            return f"{self._signers.allowed_signers_file} cannot be read: {error.strerror}"
         except NotSigned as error:
-            return f"{self._signers.gpg_file} cannot be used: {error}"
+            return f"{self._signers.gpg_keys_file} cannot be used: {error}"

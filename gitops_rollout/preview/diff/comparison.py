@@ -1,5 +1,6 @@
 """Compare two locations as a whole: the result of the `diff` command, in any output format."""
 
+import copy
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -114,7 +115,7 @@ def compare_locations(reader: SideReader, old: Location, new: Location, *, build
     # Plain Secrets were skipped, but the real pipeline may publish them: read both sides again with them.
     lists_secrets = not reader.has_settings and "SECRET_NOT_PUBLISHED" in codes
     if lists_secrets:
-        with_secrets = replace(reader, pipeline=replace(reader.pipeline, secrets=True))
+        with_secrets = replace(reader, pipeline=copy.replace(reader.pipeline, secrets=True))
         sources = (with_secrets.read(location, skipped).source for location in (old, new))
         encrypted = {change.key for change in objects}
         for change in compare_objects(*sources):

@@ -23,7 +23,7 @@ from gitops_rollout.source.ineffective import audit_source
 from gitops_rollout.source.reader import SourceReader, make_reader
 from gitops_rollout.workloads.protocol import Kind
 
-NO_PIPELINE = Pipeline("", SourceSettings("", paths=()), OutputSettings(""))
+NO_PIPELINE = Pipeline(name="", source=SourceSettings(url="", paths=()), output=OutputSettings(url=""))
 """The default settings, for files that are read without a settings file."""
 
 
@@ -33,7 +33,7 @@ class SideReader:
 
     kinds: Mapping[tuple[str, str], Kind]
     pipeline: Pipeline = NO_PIPELINE
-    settings: Settings = field(default_factory=lambda: Settings(()))
+    settings: Settings = field(default_factory=lambda: Settings(pipelines=()))
     cache: Cache = field(default_factory=MemoryCache)
 
     @property

@@ -4,6 +4,7 @@ Both are read in the background and cached, on connections of their own. So any 
 query at a time, and none of it can delay or influence a pass. Nothing is stored.
 """
 
+import copy
 import logging
 import time
 from collections import OrderedDict
@@ -17,7 +18,8 @@ from threading import Condition, Thread
 from gitops_rollout.api.errors import NoAnswer, RolloutError
 from gitops_rollout.api.metrics.scoping import MatchLabels, scope_query
 from gitops_rollout.api.policy.checks import build_check_query
-from gitops_rollout.api.settings.settings import MetricsSettings, Pipeline, Settings
+from gitops_rollout.api.settings.integrations import MetricsSettings
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.checks.metrics.check_series import CheckRun, Plot, measure_check
 from gitops_rollout.cluster.observe.observer import ClusterObserver
@@ -245,7 +247,10 @@ def _open_live_status(settings: Settings, pipeline: Pipeline, head: str) -> Iter
     failed_pods = open_failed_pods(settings, pipeline)
     # A clone is locked while it is read. With a cache of its own, a large fleet does not delay other pages.
     folder = pipeline_cache_folder(settings, pipeline) / "pods"
-    own_settings, pipeline = replace(settings, cache=str(folder)), with_detected_version(settings, pipeline)
+    own_settings, pipeline = (
+        copy.replace(settings, cache=str(folder)),
+        with_detected_version(settings, pipeline),
+    )
     connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
     sync_cluster = open_sync_cluster(pipeline, folder)
     with (

@@ -12,7 +12,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import BadSettings, CredentialsRefused
-from gitops_rollout.api.settings.settings import Secret, Settings
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.forge.providers.credentials import secret_from_settings
 from gitops_rollout.service.history.output_history import open_output_history
 from gitops_rollout.service.jobs import ServiceJobs
@@ -44,8 +45,9 @@ class Endpoints:
         If an address cannot be bound, raise BadSettings and change nothing.
         """
         before = self.main_address, self._metrics_address, self._auth
+        tokens = settings.auth.tokens if settings.auth else None
         # While the listeners move, require a token if either the old or the new settings do.
-        self._auth = settings.auth or self._auth
+        self._auth = tokens or self._auth
         self.main_address, self._metrics_address = settings.listen, settings.metrics_listen
         try:
             self._rebind()
@@ -54,7 +56,7 @@ class Endpoints:
             self._rebind()
             self._auth = auth
             raise
-        self._auth = settings.auth
+        self._auth = tokens
 
     def close(self) -> None:
         while self._listeners:
@@ -116,7 +118,7 @@ class Endpoints:
 
     def _secrets(self) -> Sequence[str]:
         """Read the current webhook secrets. Raises CredentialsRefused if webhooks are not configured."""
-        reference = self.jobs.active_settings.settings.webhooks
-        if reference is None:
+        webhooks = self.jobs.active_settings.settings.webhooks
+        if webhooks is None:
             raise CredentialsRefused("webhooks are disabled: set their secret under webhooks")
-        return secret_from_settings(reference).read_all()
+        return secret_from_settings(webhooks.secret).read_all()

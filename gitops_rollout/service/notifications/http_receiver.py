@@ -8,7 +8,7 @@ from datetime import datetime
 from pathlib import Path
 
 from gitops_rollout.api.errors import BadSettings, ReceiverUnavailable
-from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
+from gitops_rollout.api.settings.integrations import NotificationFormat, NotifySettings
 from gitops_rollout.infra.net.http import HttpRequest, Unanswered, open_session, send_request
 from gitops_rollout.infra.net.retry_after import Pauses, parse_retry_after
 from gitops_rollout.infra.net.secrets import SecretReader

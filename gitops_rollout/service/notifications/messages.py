@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.settings import NotificationFormat
+from gitops_rollout.api.settings.integrations import NotificationFormat
 from gitops_rollout.api.text.controls import printable_json, single_line
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.report.due_rollback import SYNC_PAUSED

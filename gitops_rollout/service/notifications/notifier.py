@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Protocol
 
 from gitops_rollout.api.failures import Failure
-from gitops_rollout.api.settings.settings import NotificationFormat
+from gitops_rollout.api.settings.integrations import NotificationFormat
 from gitops_rollout.infra.cache.files import CacheFile, write_json_atomically
 from gitops_rollout.service.dashboard.rows import Row
 from gitops_rollout.service.notifications.messages import (

@@ -4,13 +4,13 @@ Git never changes an object file, so those are hard-linked. A copy that is torn 
 repaired like any damaged clone. Parsed specs are left out.
 """
 
+import copy
 import os
 import shutil
 import sqlite3
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -37,7 +37,7 @@ def borrow_cache(settings: Settings, pipeline: Pipeline) -> Iterator[Settings]:
     except OSError as error:
         raise CacheUnwritable(original, error.strerror) from error
     with folder:
-        borrowed = replace(settings, cache=folder.name)
+        borrowed = copy.replace(settings, cache=folder.name)
         _copy_cache(original, pipeline_cache_folder(borrowed, pipeline))
         yield borrowed
 

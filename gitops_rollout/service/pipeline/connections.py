@@ -15,13 +15,8 @@ from typing import TYPE_CHECKING
 
 from gitops_rollout.api.errors import BadSettings, RolloutError
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.settings import (
-    ClusterSettings,
-    ForgeSettings,
-    MetricsSettings,
-    Pipeline,
-    Settings,
-)
+from gitops_rollout.api.settings.integrations import ClusterSettings, ForgeSettings, MetricsSettings
+from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.observe.failed_pods import FailedPodStore
 from gitops_rollout.cluster.observe.observer import SyncCluster

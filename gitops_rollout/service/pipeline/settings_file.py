@@ -9,7 +9,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.settings.lint import with_origins
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Pipeline, ReadingLimits, Settings
 
 DEFAULT_SETTINGS_FILE = Path("gitops-rollout.yaml")

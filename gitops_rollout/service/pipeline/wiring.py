@@ -5,6 +5,7 @@ objects that live for one step of a pass, and its subclass `PipelineRunner` runs
 client and the previews are imported lazily, because they are slow to load.
 """
 
+import copy
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
@@ -16,13 +17,8 @@ from typing import TYPE_CHECKING, Self
 from gitops_rollout.api.errors import (
     BadSettings,
 )
-from gitops_rollout.api.settings.settings import (
-    ConfigMapMode,
-    ForgeSettings,
-    OutputSettings,
-    Pipeline,
-    Settings,
-)
+from gitops_rollout.api.settings.integrations import ForgeSettings
+from gitops_rollout.api.settings.settings import ConfigMapMode, OutputSettings, Pipeline, Settings
 from gitops_rollout.api.settings.shared_metrics import list_metric_rivals
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.api.workload import WorkloadKey
@@ -299,7 +295,7 @@ class PipelineParts:
     @property
     def _absolute_output(self) -> OutputSettings:
         """The output's settings with an absolute URL, which identifies this installation in the cluster."""
-        return replace(self.pipeline.output, url=resolve_repository_url(self.pipeline.output.url))
+        return copy.replace(self.pipeline.output, url=resolve_repository_url(self.pipeline.output.url))
 
     def _status_mirror(self, head: str | None, read_status: Callable[[], Report]) -> StatusMirror | None:
         cluster, name = self.pipeline.cluster, self.pipeline.name

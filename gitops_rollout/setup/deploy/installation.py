@@ -11,8 +11,9 @@ from gitops_rollout import __version__
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, at, mapping, namespace_of, sequence, text, with_at
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ForgeKind, Pipeline
+from gitops_rollout.api.settings.integrations import ForgeKind
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.forge.code_owners import describe_unasked_owners
 from gitops_rollout.forge.protection_script import protection_script

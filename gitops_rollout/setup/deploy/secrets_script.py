@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.json_values import Object, text
-from gitops_rollout.api.settings.settings import Secret
+from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.setup.deploy.service import NAMESPACE, NAMESPACE_FILE
 from gitops_rollout.setup.deploy.sync import SyncSetup, SyncTool
 

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.policy.policy import GateMode
 from gitops_rollout.api.pull_request import BranchRules
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.forge.code_owners import describe_unasked_owners, find_code_owners
 from gitops_rollout.forge.pull_requests.gate_status import GATE_STATUS_NAME

@@ -7,6 +7,7 @@ name that the table shows. An error becomes a finding too, so that one broken co
 others.
 """
 
+import copy
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
@@ -17,7 +18,7 @@ from functools import cache, partial
 from gitops_rollout.api.errors import BranchProtected, PushRejected, RolloutError
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
 from gitops_rollout.api.rbac import Permission
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, ProbeTls
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings, ProbeTls
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.checks.probe.prober import load_probe_tls, read_key_file
 from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
@@ -146,7 +147,7 @@ def _check_cluster(runner: PipelineRunner, load_fleet: Callable[[], Fleet]) -> I
         )
     # The runner has the detected version. One that the settings name must match it.
     named = (own.kthena for own in runner.settings.pipelines if own.name == runner.pipeline.name)
-    configured = replace(runner.pipeline, kthena=next(named, None) or runner.pipeline.kthena)
+    configured = copy.replace(runner.pipeline, kthena=next(named, None) or runner.pipeline.kthena)
     yield from cluster_checks.check_controllers(
         runner.cluster_observer, runner.kinds.values(), configured, fleet
     )
@@ -197,7 +198,7 @@ def _connection_checks(runner: PipelineRunner) -> Iterator[tuple[str, Connection
     if runner.metrics is not None and runner.pipeline.metrics is not None:
         yield "metrics", partial(check_connection, runner.metrics, runner.pipeline.metrics.match_labels)
     for key in runner.pipeline.cluster.probe_keys if runner.pipeline.cluster else ():
-        yield f"probe key: {key.namespace}/{key.workload or '*'}", partial(_check_probe_key, key.file)
+        yield f"probe key: {key.namespace}/{key.workload or '*'}", partial(_check_probe_key, key.key_file)
     for tls in runner.pipeline.cluster.probe_tls if runner.pipeline.cluster else ():
         yield f"probe TLS: {tls.namespace}/{tls.workload or '*'}", partial(_check_probe_tls, tls)
 

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.settings.integrations_schema import ClusterModel, cluster_settings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.settings.locations import repository_id, same_repository
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.infra.git.checkout import Checkout
 from gitops_rollout.infra.git.local_trees import ask_checkout
@@ -56,7 +56,7 @@ class Target:
     def read_place(self, place: Object) -> ClusterFacts:
         if "context" not in place:
             return ClusterFacts()
-        return self.read_cluster(cluster_settings(ClusterModel.model_validate(place)))
+        return self.read_cluster(ClusterSettings.model_validate(place))
 
     def read_pod_settings(self) -> Object:
         """Return the settings that an earlier run has written for the service's pod, if any."""

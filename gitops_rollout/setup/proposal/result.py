@@ -6,7 +6,7 @@ from dataclasses import asdict, dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey

@@ -1,15 +1,17 @@
 """Declare the ChartRelease that renders a HelmRelease or an Application, and try it out."""
 
+import copy
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.policy.chart_release_schema import Crds
 from gitops_rollout.api.policy.parsing import API_VERSION
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import ChartRepository, Pipeline
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
+from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.setup.policies import read_as_workloads
 from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.helm.archives import Chart, iter_files
@@ -83,7 +85,7 @@ class ReleaseWriter:
         missing = self._list_missing(Survey(files, pipeline, pipeline.source.paths))
         if missing and not self.may_fetch:
             raise NeedsFetching(f"its chart needs {missing[0].url}, which only --fetch-charts contacts")
-        pipeline = replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
+        pipeline = copy.replace(pipeline, chart_repositories=(*pipeline.chart_repositories, *missing))
         releases = Survey(files, pipeline, pipeline.source.paths).locate_releases()
         has_crds = False
         for located in (located for located in releases.located if located.file == path):
@@ -156,7 +158,7 @@ def _refusal(problem: Problem) -> NotReleased:
 def _repeats_objects(files: SourceFiles, pipeline: Pipeline, path: str, neighbours: Sequence[str]) -> bool:
     """Return whether a release has an object that another one, in its folders or in `neighbours`, has too."""
     paths = tuple(dict.fromkeys((*pipeline.source.paths, *neighbours)))
-    source = files.read(replace(pipeline, source=replace(pipeline.source, paths=paths)))
+    source = files.read(copy.replace(pipeline, source=copy.replace(pipeline.source, paths=paths)))
     return any((problem.code, problem.file) == ("DUPLICATE", path) for problem in source.problems)
 
 

@@ -1,5 +1,6 @@
 """Take the model servers that the sync objects deploy, and say why each other one is left out."""
 
+import copy
 import posixpath
 import shlex
 from collections.abc import Iterator, Sequence
@@ -290,9 +291,9 @@ class Takeover:
         for _, other in self.takes:
             files = files.with_files(other.files)
         pipeline = self.pipeline
-        pipeline = replace(
+        pipeline = copy.replace(
             pipeline,
-            source=replace(pipeline.source, paths=take.paths),
+            source=copy.replace(pipeline.source, paths=take.paths),
             default_namespace=target.namespace or pipeline.default_namespace,
         )
         for key, built in servers.items():
@@ -314,8 +315,8 @@ class Takeover:
             try:
                 if self._obstacle:
                     raise charts.NotReleased(self._obstacle)
-                copy = files.free_path(take.paths[0], f"{dns_label(key.name)}-application")
-                origin = _describe_origin(self._graph, target, copy) if target.is_chart else Origin()
+                copy_path = files.free_path(take.paths[0], f"{dns_label(key.name)}-application")
+                origin = _describe_origin(self._graph, target, copy_path) if target.is_chart else Origin()
                 files = files.with_files(origin.files)
                 take.files[path] = self.releases.declare(
                     files, pipeline, path, built, source, _neighbours=neighbours, _reference=origin.reference
@@ -332,7 +333,7 @@ class Takeover:
     def pipeline(self) -> Pipeline:
         """The settings with which the new releases can be read."""
         pipeline = self._survey.pipeline
-        return replace(
+        return copy.replace(
             pipeline, chart_repositories=(*pipeline.chart_repositories, *self.releases.repositories)
         )
 

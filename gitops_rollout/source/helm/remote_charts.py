@@ -18,7 +18,8 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.errors import CredentialsRefused
-from gitops_rollout.api.settings.settings import ChartRepository, SourceSettings
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
+from gitops_rollout.api.settings.settings import SourceSettings
 from gitops_rollout.api.text.masking import MASK, mask_text
 from gitops_rollout.infra.cache.content_cache import Cache
 from gitops_rollout.infra.net.secrets import SecretReader

@@ -9,7 +9,7 @@ from itertools import chain
 from gitops_rollout.api.documents.load import Limits, iter_strings
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.api.settings.settings import ChartRepository
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
 from gitops_rollout.api.text.decoding import decode
 from gitops_rollout.source.helm.release import RemoteChart, resolve_path
 from gitops_rollout.source.model_servers import mentions_engine, name_command, name_image

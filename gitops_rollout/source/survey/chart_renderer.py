@@ -1,5 +1,6 @@
 """Render the charts of sync objects as their tools would, and follow the Applications among the results."""
 
+import copy
 import json
 import posixpath
 import re
@@ -217,7 +218,7 @@ class ChartRenderer:
         }
         items.append(replace(items[0], category=ItemCategory.RELEASE, kind="ChartRelease", value=declaration))
         # The comparison judges revisions itself, so any branch is accepted.
-        source = replace(self._pipeline.source, url="")
+        source = copy.replace(self._pipeline.source, url="")
         limits = replace(self._reader.parser.limits, last_key_wins=True)
         parser = replace(self._reader.parser, chart_access=replace(access, source=source), limits=limits)
         releases = Releases(parser, self._reader.helm, self.files.commit)

@@ -1,5 +1,6 @@
 """Read the folders and charts of a repository with the reader that a pass uses."""
 
+import copy
 import hashlib
 import posixpath
 from collections import defaultdict
@@ -71,7 +72,7 @@ class SourceFiles:
 
     def reader(self, pipeline: Pipeline) -> SourceReader:
         """Return the reader that a pass of this pipeline would use."""
-        return make_reader(Settings((), limits=self.limits), pipeline, self.tree, self.cache)
+        return make_reader(Settings(pipelines=(), limits=self.limits), pipeline, self.tree, self.cache)
 
     def read(self, pipeline: Pipeline) -> Source:
         """Read the files as a pass of this pipeline would."""
@@ -164,7 +165,7 @@ class Survey:
 
     @cached_property
     def _reader(self) -> SourceReader:
-        reader = self.files.reader(replace(self.pipeline, default_namespace=NO_NAMESPACE))
+        reader = self.files.reader(copy.replace(self.pipeline, default_namespace=NO_NAMESPACE))
         return replace(reader, paths=tuple(self.scope) or ("",))
 
     @cached_property

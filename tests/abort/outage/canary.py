@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from gitops_rollout.api.errors import RolloutError
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
 from gitops_rollout.service.pipeline.runner import open_pipeline
 from tests import gitrepo

@@ -1,7 +1,7 @@
 """Build and parse settings files."""
 
 from gitops_rollout.api.documents.load import Limits, load
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Settings
 
 

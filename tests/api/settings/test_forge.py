@@ -4,8 +4,9 @@ import pytest
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ForgeSettings, GitHubApp, Secret
+from gitops_rollout.api.settings.credentials import GitHubApp, Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
+from gitops_rollout.api.settings.parsing import read_settings
 
 WEB = "https://git.example.com/platform/rollouts.git"
 
@@ -23,12 +24,13 @@ def forge(terms: Object, output: str = WEB, password: str | None = "/secrets/tok
 
 def test_defaults_are_derived_from_the_output() -> None:
     assert forge({}) == ForgeSettings(
-        "https://git.example.com",
-        "platform/rollouts",
-        Secret("/secrets/token"),
+        url="https://git.example.com",
+        repository="platform/rollouts",
+        token=Secret("/secrets/token"),
         labels=("gitops-rollout",),
         specs="https://git.example.com/team/specs",
         remind_after=3 * 86_400,
+        kind=ForgeKind.GITEA,
     )
 
 
@@ -55,7 +57,9 @@ def test_github_app_authenticates_both_git_and_the_api() -> None:
     assert parsed.forge is not None
     assert parsed.output.credentials is not None
     assert (
-        parsed.forge.token == parsed.output.credentials.password == GitHubApp("Iv23abc", "/secrets/app.pem")
+        parsed.forge.token
+        == parsed.output.credentials.password
+        == GitHubApp(id="Iv23abc", key_file="/secrets/app.pem")
     )
 
 

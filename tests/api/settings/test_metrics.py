@@ -3,7 +3,8 @@
 import pytest
 
 from gitops_rollout.api.errors import BadSettings
-from gitops_rollout.api.settings.settings import MetricsSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from tests.api.settings.files import parse_settings, pipeline_yaml
 
 
@@ -12,9 +13,9 @@ def parse_metrics(written: str) -> MetricsSettings | None:
 
 
 def test_a_url_is_enough() -> None:
-    assert parse_metrics("{url: 'http://prometheus:9090/'}") == MetricsSettings("http://prometheus:9090")
+    assert parse_metrics("{url: 'http://prometheus:9090/'}") == MetricsSettings(url="http://prometheus:9090")
     assert parse_metrics("{url: 'https://mimir/prometheus/api/v1'}") == MetricsSettings(
-        "https://mimir/prometheus"
+        url="https://mimir/prometheus"
     )
 
 
@@ -22,11 +23,16 @@ def test_credentials_refer_to_files_or_environment_variables() -> None:
     parsed = parse_metrics(
         "{url: 'https://m', usernameEnv: WHO, passwordFile: /run/p, headers: {X-Scope-OrgID: a}}"
     )
-    username, password = Secret(env="WHO"), Secret("/run/p")
-    assert parsed == MetricsSettings("https://m", None, username, password, None, (("X-Scope-OrgID", "a"),))
-    assert parse_metrics("{url: 'https://m', tokenFile: /run/t}") == MetricsSettings(
-        "https://m", Secret("/run/t")
+    assert parsed == MetricsSettings(
+        url="https://m",
+        username_env="WHO",
+        password_file="/run/p",
+        headers=(("X-Scope-OrgID", "a"),),
     )
+    assert (parsed.token, parsed.username, parsed.password) == (None, Secret(env="WHO"), Secret("/run/p"))
+    parsed = parse_metrics("{url: 'https://m', tokenFile: /run/t}")
+    assert parsed == MetricsSettings(url="https://m", token_file="/run/t")
+    assert (parsed.token, parsed.username, parsed.password) == (Secret("/run/t"), None, None)
 
 
 @pytest.mark.parametrize(

@@ -10,8 +10,9 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.documents.load import Limits
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json
-from gitops_rollout.api.settings.schema import read_settings, settings_from_urls
-from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.parsing import read_settings, settings_from_urls
+from gitops_rollout.api.settings.settings import PassthroughMode, ReadingLimits
 from tests.api.settings.files import parse_settings, pipeline_yaml
 
 SMALLEST = "pipelines: [{source: {url: /git/specs.git}, output: {url: /git/output.git}}]"
@@ -52,7 +53,7 @@ def test_two_urls_are_enough() -> None:
 
 def test_the_limits_are_those_of_the_loader() -> None:
     reading_limits, loader_limits = ReadingLimits(), Limits()
-    assert [(name, getattr(reading_limits, name)) for name in ReadingLimits.__slots__] == [
+    assert [(name, getattr(reading_limits, name)) for name in ReadingLimits.model_fields] == [
         (name, getattr(loader_limits, name))
         for name in Limits.__slots__
         if name not in ("from_settings", "last_key_wins")

@@ -8,7 +8,7 @@ import pytest
 
 from gitops_rollout.api.failures import Component, Failure
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import NotificationFormat
+from gitops_rollout.api.settings.integrations import NotificationFormat
 from gitops_rollout.api.text.markdown import code_span, escape_markdown
 from gitops_rollout.cli.printing import console
 from gitops_rollout.cli.printing.tables import show_rows

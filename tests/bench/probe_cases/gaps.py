@@ -7,7 +7,7 @@ on Ollama 0.13.5.
 Cases with the same stable server are adjacent, which lets the runner keep it.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import numpy as np
 

@@ -10,7 +10,7 @@ stable's p95 before the rollout.
 
 import json
 import sys
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 from itertools import product
 from statistics import median

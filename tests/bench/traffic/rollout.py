@@ -4,7 +4,8 @@ The checks are evaluated every 30 seconds, by the production code. New pods are 
 shrinks after each soak. On both revisions, some requests are the client's mistake, and some are cancelled.
 """
 
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cache
 from itertools import count, islice

@@ -6,7 +6,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, QuerySubject
 from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.checks import Check
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.check_series import MAX_POINTS, CheckRun, measure_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from tests.checks.metrics.support.vllm_history import after_noon
@@ -25,7 +25,7 @@ def subject(candidate, stable="good"):
 @pytest.fixture
 def plots(prometheus):
     """Measure a rollout from minute 10 to 30, and return each plot's points by minute."""
-    client = PrometheusClient(MetricsSettings(prometheus), 20)
+    client = PrometheusClient(MetricsSettings(url=prometheus), 20)
 
     def measure(revisions, *checks):
         definitions = tuple((at(10 + 10 * index), check) for index, check in enumerate(checks))

@@ -6,7 +6,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.checks import Check, build_check_query
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.custom_check import judge_samples
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.facts import Answer, Finding
@@ -28,7 +28,7 @@ def judge(prometheus: str, asked: QuerySchedule) -> Finding:
     (check,) = asked.checks
     query = build_check_query(check, asked.subject, asked.window)
     return judge_samples(
-        check, asked, PrometheusClient(MetricsSettings(prometheus), 20).at(query, asked.evaluation_times)
+        check, asked, PrometheusClient(MetricsSettings(url=prometheus), 20).at(query, asked.evaluation_times)
     )
 
 

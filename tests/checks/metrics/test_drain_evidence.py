@@ -1,6 +1,6 @@
 """A drain needs idle gauges and stopped counters, from engines or routers. Uses a real Prometheus."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest
@@ -8,7 +8,7 @@ import pytest
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.gateway import Backend
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.arrivals import engine_counter_selectors
 from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
@@ -129,7 +129,7 @@ def observer(stage, tmp_path_factory):
                 if value(second) is not None
             ]
     with serve(tmp_path_factory.mktemp("drains"), history) as url:
-        yield MetricsObserver(PrometheusClient(MetricsSettings(url), 20))
+        yield MetricsObserver(PrometheusClient(MetricsSettings(url=url), 20))
 
 
 def observe(observer, stage, case, minute, by_cluster=None, *, pods=None):

@@ -9,7 +9,7 @@ import pytest
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, MetricSource, QuerySubject
 from gitops_rollout.api.metrics.presets import Preset
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.check_series import CheckRun, measure_check
 from gitops_rollout.checks.metrics.comparisons import has_lost_cache
 from gitops_rollout.checks.metrics.counts import Counts
@@ -81,7 +81,7 @@ def query(tmp_path_factory):
             for index in range(pods):
                 history[f'up{{{labels},pod="worker-{index}"}}'] = [(START + second, 1) for second in seconds]
     with serve(tmp_path_factory.mktemp("work"), history) as url:
-        client = PrometheusClient(MetricsSettings(url), 20)
+        client = PrometheusClient(MetricsSettings(url=url), 20)
         yield client.at
         client.close()
 

@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.in_flight_query import (
     check_requests_finished,
     count_in_flight,
@@ -23,7 +23,7 @@ def drain_finding(url: str, revision: str, start: float, now: float, replicas: i
     queries = in_flight_selectors(
         QuerySubject("serving", "chat", revision, Engine.VLLM), after_noon(start), after_noon(now)
     )
-    client = PrometheusClient(MetricsSettings(url), 20)
+    client = PrometheusClient(MetricsSettings(url=url), 20)
     return check_requests_finished(
         [series for query in queries for series in client.samples(query, after_noon(now))],
         replicas,

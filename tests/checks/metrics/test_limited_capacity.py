@@ -1,6 +1,6 @@
 """Verdicts and aborts under `maxSurge`: the production checks and planner, on simulated pods and requests."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

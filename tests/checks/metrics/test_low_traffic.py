@@ -7,7 +7,7 @@ import pytest
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.arrivals import check_arrivals_stopped, without_rises
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
@@ -74,7 +74,7 @@ def query(tmp_path_factory):
             for series, value in list_series(counts):
                 history[series + labels].append((START + 60 * minute, int(value)))
     with serve(tmp_path_factory.mktemp("prometheus"), history) as url:
-        yield PrometheusClient(MetricsSettings(url), 20).at
+        yield PrometheusClient(MetricsSettings(url=url), 20).at
 
 
 def soak_of(candidate, stable="steady", minute=30, **changes):

@@ -1,13 +1,13 @@
 """Test `MetricsObserver`: in-flight requests from a real Prometheus appear in the gate and prove a drain."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.output.gates.text.context import GateContext
@@ -46,7 +46,7 @@ def measured(stage: RoutedStage, tmp_path_factory: pytest.TempPathFactory) -> It
     """An observer whose Prometheus shows the first revision busy for a minute, then idle."""
     pod = Pod(stage.state.stable, idle=Minutes(1, 60))
     with serve(tmp_path_factory.mktemp("drained"), pod.history(10)) as url:
-        yield MetricsObserver(PrometheusClient(MetricsSettings(url), 20))
+        yield MetricsObserver(PrometheusClient(MetricsSettings(url=url), 20))
 
 
 def drain_finding(

@@ -10,7 +10,7 @@ from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_s
 from gitops_rollout.api.metrics.presets import REQUESTS, Preset
 from gitops_rollout.api.metrics.router_counters import istio_counter, kthena_counter
 from gitops_rollout.api.policy.checks import build_check_query, required_series
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.in_flight_query import count_in_flight, in_flight_selectors
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
@@ -45,7 +45,7 @@ def server(tmp_path_factory):
                 f'kthena_router_requests_total{{backend_name="serving/{backend}",status_code="{status}"}}'
             ] = samples
     with serve(tmp_path_factory.mktemp("presets"), history) as url:
-        yield PrometheusClient(MetricsSettings(url), 20)
+        yield PrometheusClient(MetricsSettings(url=url), 20)
 
 
 def judge(server, check, revision, stable="DYNAMO-typos", weight=0):
@@ -220,7 +220,9 @@ def test_gaps_and_restarts_do_not_hold_a_soak(prometheus, check, revision):
     soak = Soak(
         QuerySubject("serving", "chat", revision, Engine.VLLM), (), 1800, START, START + 607, START + 2407
     )
-    finding = evaluate_check(parse_check(check), soak, PrometheusClient(MetricsSettings(prometheus), 20).at)
+    finding = evaluate_check(
+        parse_check(check), soak, PrometheusClient(MetricsSettings(url=prometheus), 20).at
+    )
     assert finding.answer == ("no" if revision == "failing" else "yes")
 
 
@@ -228,6 +230,8 @@ def test_gaps_and_restarts_do_not_hold_a_soak(prometheus, check, revision):
 def test_after_its_soak_a_custom_query_fails_only_on_a_sustained_breach(prometheus, minute, answer):
     soak = Soak(QuerySubject("serving", "chat", "failing"), (), 900, START, START, START + minute * 60)
     assert (
-        evaluate_check(parse_check(SHARE), soak, PrometheusClient(MetricsSettings(prometheus), 20).at).answer
+        evaluate_check(
+            parse_check(SHARE), soak, PrometheusClient(MetricsSettings(url=prometheus), 20).at
+        ).answer
         == answer
     )

@@ -8,7 +8,7 @@ import pytest
 import trustme
 
 from gitops_rollout.api.errors import BadSettings, MetricsUnavailable, NoAnswer
-from gitops_rollout.api.settings.settings import MetricsSettings, Secret
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.infra.net.http import MAX_RESPONSE_BYTES
 from gitops_rollout.infra.net.retry_after import Pauses
@@ -26,20 +26,20 @@ EMPTY_RESULT = {"status": "success", "data": {"resultType": "matrix", "result": 
 @pytest.mark.parametrize("query", ["up{", "sum(up", 'label_replace(up, "a", "$1", "b", "(")'])
 def test_an_invalid_query_fails_without_affecting_others(prometheus: str, query: str) -> None:
     with pytest.raises(NoAnswer, match=r"parse error|invalid regular expression"):
-        ask(MetricsSettings(prometheus), query)
-    assert ask(MetricsSettings(prometheus)) == ()
+        ask(MetricsSettings(url=prometheus), query)
+    assert ask(MetricsSettings(url=prometheus)) == ()
 
 
 def test_samples_keep_their_scrape_timestamps(prometheus: str) -> None:
     selector = 'vllm:request_success_total{gitops_rollout_io_revision="good",finished_reason="stop"}[1m]'
-    (series,) = PrometheusClient(MetricsSettings(prometheus), 20).samples(selector, after_noon(10))
+    (series,) = PrometheusClient(MetricsSettings(url=prometheus), 20).samples(selector, after_noon(10))
     assert [at - after_noon(9).timestamp() for at, _ in series.samples] == [0, 15, 30, 45, 60]
 
 
 def test_every_character_of_a_query_reaches_prometheus(prometheus):
     value = "".join(map(chr, range(1, 128))).replace("`", "") + "%20%2B+ &step=1;é猫🙂"
     query = f'label_replace(vector(1), "echo", `{value.replace("$", "$$")}`, "", "")'
-    (series,) = ask(MetricsSettings(prometheus), query)
+    (series,) = ask(MetricsSettings(url=prometheus), query)
     assert series.labels == {"echo": value}
 
 
@@ -49,14 +49,14 @@ def test_the_proxy_variables_apply(monkeypatch, no_proxy, requests):
     with canned_server(body=body) as proxy, canned_server(body=body) as server:
         monkeypatch.setenv("http_proxy", proxy.url)
         monkeypatch.setenv("no_proxy", no_proxy)
-        ask(MetricsSettings(server.url))
+        ask(MetricsSettings(url=server.url))
     assert (len(proxy.asked), len(server.asked)) == requests
 
 
 def test_a_load_balancers_cookie_returns_with_later_queries():
     with (
         canned_server(body=json.dumps(EMPTY_RESULT).encode()) as server,
-        closing(PrometheusClient(MetricsSettings(server.url), 20)) as client,
+        closing(PrometheusClient(MetricsSettings(url=server.url), 20)) as client,
     ):
         for replica in "ab":
             server.cookie = f"replica={replica}; Path=/"
@@ -73,12 +73,12 @@ def test_a_load_balancers_cookie_returns_with_later_queries():
 def test_an_invalid_port_makes_the_server_unavailable(monkeypatch):
     monkeypatch.setenv("no_proxy", "localhost")
     with pytest.raises(MetricsUnavailable, match="InvalidURL"):
-        ask(MetricsSettings("http://127.0.0.1:99999"))
+        ask(MetricsSettings(url="http://127.0.0.1:99999"))
 
 
 @pytest.mark.parametrize("number", ["NaN", "+Inf", "-Inf", "1e-320", "0.30000000000000004"])
 def test_every_kind_of_number_arrives_exactly(prometheus, number):
-    (series,) = ask(MetricsSettings(prometheus), f"vector({number})")
+    (series,) = ask(MetricsSettings(url=prometheus), f"vector({number})")
     assert repr(series.samples[0][1]) == repr(float(number))
 
 
@@ -92,22 +92,22 @@ def test_basic_auth_works_over_tls_with_a_custom_ca(tmp_path: Path, monkeypatch)
     pem = tmp_path / "server.pem"
     web = f"tls_server_config: {{cert_file: {pem}, key_file: {pem}}}\nbasic_auth_users: {{reader: {HASH}}}"
     with serve(tmp_path, {"up": [(after_noon(0).timestamp(), 1)]}, web) as url:
-        user, password, wrong = (Secret(str(tmp_path / name)) for name in ("user", "password", "wrong"))
+        user, password, wrong = (str(tmp_path / name) for name in ("user", "password", "wrong"))
         trusted = str(tmp_path / "ca.pem")
-        assert ask(MetricsSettings(url, None, user, password, trusted))
+        assert ask(MetricsSettings(url=url, username_file=user, password_file=password, ca_file=trusted))
         with pytest.raises(MetricsUnavailable, match="401"):
-            ask(MetricsSettings(url, None, user, wrong, trusted))
+            ask(MetricsSettings(url=url, username_file=user, password_file=wrong, ca_file=trusted))
         with pytest.raises(MetricsUnavailable, match="SSLError"):
-            ask(MetricsSettings(url, None, user, password))
+            ask(MetricsSettings(url=url, username_file=user, password_file=password))
         monkeypatch.setenv("REQUESTS_CA_BUNDLE", trusted)
-        assert ask(MetricsSettings(url, None, user, password))
+        assert ask(MetricsSettings(url=url, username_file=user, password_file=password))
 
 
 def test_a_token_and_a_tenant_are_headers(tmp_path: Path) -> None:
     (tmp_path / "token").write_text("first", encoding="utf-8")
     with canned_server(body=json.dumps(EMPTY_RESULT).encode()) as server:
         settings = MetricsSettings(
-            server.url, Secret(str(tmp_path / "token")), headers=(("X-Scope-OrgID", "a"),)
+            url=server.url, token_file=str(tmp_path / "token"), headers=(("X-Scope-OrgID", "a"),)
         )
         client = PrometheusClient(settings, 20)
         client.at("up", [after_noon(0)])
@@ -123,9 +123,9 @@ def test_secrets_do_not_leak_through_redirects_netrc_or_errors(
     (tmp_path / "token").write_text("s3cret", encoding="utf-8")
     (tmp_path / ".netrc").write_text("machine 127.0.0.1 login me password mine", encoding="utf-8")
     monkeypatch.setenv("NETRC", str(tmp_path / ".netrc"))
-    token = Secret(str(tmp_path / "token"))
+    token = str(tmp_path / "token")
     with canned_server() as other, canned_server(307, location=f"{other.url}/api") as server:
-        for settings in (MetricsSettings(server.url, token), MetricsSettings(server.url)):
+        for settings in (MetricsSettings(url=server.url, token_file=token), MetricsSettings(url=server.url)):
             with pytest.raises(MetricsUnavailable, match="307"):
                 ask(settings)
         assert (other.asked, "authorization" in server.asked[-1]) == ([], False)
@@ -174,7 +174,7 @@ def test_malformed_samples_are_rejected(values: object) -> None:
 def test_an_info_annotation_keeps_the_answer() -> None:
     body = {**EMPTY_RESULT, "warnings": ["PromQL info: metric might not be a counter"]}
     with canned_server(body=json.dumps(body).encode()) as server:
-        assert ask(MetricsSettings(server.url)) == ()
+        assert ask(MetricsSettings(url=server.url)) == ()
 
 
 @pytest.mark.parametrize("status", [429, 503])
@@ -185,10 +185,10 @@ def test_nothing_is_sent_until_retry_after_has_passed(status, monkeypatch) -> No
         server.retry_after = "90"
         for clock[0] in (0, 89):
             with pytest.raises(MetricsUnavailable, match="Retry-After"):
-                ask(MetricsSettings(server.url))
+                ask(MetricsSettings(url=server.url))
         assert len(server.asked) == 1
         clock[0], server.status, server.body = 90, 200, json.dumps(EMPTY_RESULT).encode()
-        assert ask(MetricsSettings(server.url)) == ()
+        assert ask(MetricsSettings(url=server.url)) == ()
 
 
 def test_native_histograms_are_rejected() -> None:
@@ -203,28 +203,28 @@ def test_an_oversized_response_is_rejected() -> None:
         canned_server(body=b" " * (MAX_RESPONSE_BYTES + 1)) as server,
         pytest.raises(NoAnswer, match="sum it up"),
     ):
-        ask(MetricsSettings(server.url))
+        ask(MetricsSettings(url=server.url))
 
 
 def test_a_server_that_hangs_has_a_deadline() -> None:
     with canned_server(body=None) as server, pytest.raises(MetricsUnavailable, match="does not answer"):
-        ask(MetricsSettings(server.url), seconds=0.2)
+        ask(MetricsSettings(url=server.url), seconds=0.2)
 
 
 def test_the_deadline_covers_a_slowly_streamed_response() -> None:
     with canned_server(body=b" " * 1000) as server:
         server.drip = 0.05
         with pytest.raises(MetricsUnavailable, match="in time"):
-            ask(MetricsSettings(server.url), seconds=0.2)
+            ask(MetricsSettings(url=server.url), seconds=0.2)
 
 
 def test_a_server_that_is_not_there_is_unavailable() -> None:
     with canned_server() as server:
         gone = server.url
     with pytest.raises(MetricsUnavailable, match="ConnectionError"):
-        ask(MetricsSettings(gone))
+        ask(MetricsSettings(url=gone))
 
 
 def test_a_missing_ca_file_is_reported_before_any_request() -> None:
     with pytest.raises(BadSettings, match="caFile"):
-        PrometheusClient(MetricsSettings("https://prometheus.test", ca_file="/nowhere.pem"), 1)
+        PrometheusClient(MetricsSettings(url="https://prometheus.test", ca_file="/nowhere.pem"), 1)

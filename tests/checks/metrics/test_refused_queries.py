@@ -1,13 +1,14 @@
 """A query that the server refuses fails alone, with the server's cause. VictoriaMetrics is real."""
 
 import json
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
 from gitops_rollout.api.errors import MetricsUnavailable, NoAnswer
 from gitops_rollout.api.policy.checks import Check, OnFailure
-from gitops_rollout.api.settings.settings import MetricsSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.observer import MetricsObserver, StepChecks
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.facts import Answer
@@ -37,7 +38,7 @@ def victoria(draining, tmp_path_factory):
     with victoria_metrics.serve(
         tmp_path_factory.mktemp("victoria"), history, "-search.maxQueryLen=1500"
     ) as url:
-        yield MetricsSettings(url)
+        yield MetricsSettings(url=url)
 
 
 def step_past_its_deadline(**queries):
@@ -82,7 +83,7 @@ def test_the_cause_is_shown_instead_of_the_echoed_query(victoria, query, cause):
 
 def test_a_refused_drain_query_is_reported_for_its_workload(draining):
     with canned_server(422, b"too many samples") as server:
-        observer = MetricsObserver(PrometheusClient(MetricsSettings(server.url), 20))
+        observer = MetricsObserver(PrometheusClient(MetricsSettings(url=server.url), 20))
         observation = observer.add_drain_status(draining.plan_input(), draining.head()).observation
     assert [finding.answer for finding in observation.findings.values()] == [Answer.UNKNOWN]
     assert [failure.workload for failure in observer.failures] == [KEY.name]
@@ -106,7 +107,7 @@ def test_a_refused_drain_query_is_reported_for_its_workload(draining):
 )
 def test_refusals_of_proxies_and_query_frontends_concern_one_query(status, body, cause):
     with canned_server(status, body.encode()) as server, pytest.raises(NoAnswer, match=cause):
-        ask(MetricsSettings(server.url))
+        ask(MetricsSettings(url=server.url))
 
 
 @pytest.mark.parametrize("status", [401, 403, 404, 429, 502, 503])

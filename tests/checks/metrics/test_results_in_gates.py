@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.planner.state.facts import Answer
 from tests import gitrepo
 from tests.checks.metrics.support.vllm_history import Minutes, Pod, after_noon
@@ -40,7 +40,7 @@ def test_the_next_gate_shows_the_check_results_of_the_soak(world: World, tmp_pat
     pod = Pod(revision, slow=Minutes(12, 16))
     (tmp_path / "prometheus").mkdir()
     with serve(tmp_path / "prometheus", pod.history()) as url:
-        world.configure(metrics=MetricsSettings(url))
+        world.configure(metrics=MetricsSettings(url=url))
         world.merge()
         world.settle()
         world.later(minutes=20)
@@ -65,7 +65,7 @@ def test_an_open_gate_is_rewritten_once_when_a_check_turns_bad(world: World, tmp
     (tmp_path / "prometheus").mkdir()
     texts = []
     with serve(tmp_path / "prometheus", {**ours.history(), **twin.history()}) as url:
-        world.configure(metrics=MetricsSettings(url))
+        world.configure(metrics=MetricsSettings(url=url))
         world.merge()
         world.settle()
         for minutes in (20, 5, 10, 5):
@@ -78,7 +78,7 @@ def test_an_open_gate_is_rewritten_once_when_a_check_turns_bad(world: World, tmp
 
 
 def test_the_gate_shows_the_queries_with_the_clusters_labels(world: World) -> None:
-    world.configure(metrics=MetricsSettings("http://127.0.0.1:1", match_labels=(("cluster", "eu"),)))
+    world.configure(metrics=MetricsSettings(url="http://127.0.0.1:1", match_labels=(("cluster", "eu"),)))
     world.merge()
     world.settle()
     world.later(minutes=20)
@@ -88,7 +88,7 @@ def test_the_gate_shows_the_queries_with_the_clusters_labels(world: World) -> No
 
 
 def test_an_unreachable_prometheus_does_not_block_a_manual_gate(world: World) -> None:
-    world.configure(metrics=MetricsSettings("http://127.0.0.1:1"))
+    world.configure(metrics=MetricsSettings(url="http://127.0.0.1:1"))
     world.merge()
     world.settle()
     world.later(minutes=20)

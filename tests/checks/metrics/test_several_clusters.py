@@ -1,7 +1,7 @@
 """Each cluster is judged by its own pods, in a real server that has two clusters with the same pod names."""
 
 import json
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 from itertools import product
 
@@ -10,7 +10,7 @@ import pytest
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.policy import Proof
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.observer import MetricsObserver, StepChecks
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding, Observation
@@ -70,7 +70,7 @@ def url(request, stage, tmp_path_factory):
 
 def connect(url, cluster="", rival=""):
     labels = (("cluster", cluster),) if cluster else ()
-    client = PrometheusClient(MetricsSettings(url, match_labels=labels), 20)
+    client = PrometheusClient(MetricsSettings(url=url, match_labels=labels), 20)
     return MetricsObserver(client, find_rival=lambda _: rival)
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.checks.metrics.starvation import has_timed_out, is_starved
@@ -28,7 +28,7 @@ def soak_of(candidate, stable, engine=Engine.VLLM, **changes):
 
 @pytest.fixture
 def query(prometheus):
-    return PrometheusClient(MetricsSettings(prometheus), 20).at
+    return PrometheusClient(MetricsSettings(url=prometheus), 20).at
 
 
 @pytest.mark.parametrize(

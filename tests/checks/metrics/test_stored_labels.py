@@ -1,6 +1,6 @@
 """Under Parallel, checks and drains work with or without revision labels. Uses a real Prometheus."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 from itertools import product
 
@@ -8,7 +8,7 @@ import pytest
 
 from gitops_rollout.api.metrics.pod_selectors import pod_matchers
 from gitops_rollout.api.policy.policy import Policy
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.observer import MetricsObserver, StepChecks
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType
@@ -85,7 +85,7 @@ def observer(stages, tmp_path_factory):
                     (stage.now.timestamp() + second, float(value(second))) for second in range(-900, 601, 30)
                 ]
     with serve(tmp_path_factory.mktemp("labels"), history) as url:
-        yield MetricsObserver(PrometheusClient(MetricsSettings(url), 20))
+        yield MetricsObserver(PrometheusClient(MetricsSettings(url=url), 20))
 
 
 # An adopted stable has no labels, so it always needs `pod`, and cannot be told from its second scrape.

@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.policy.checks import why_unmeasurable
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.check_series import CheckRun, measure_check
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
@@ -44,7 +44,7 @@ def query(tmp_path_factory):
                 samples = [(START + second, float(rate * second)) for second in range(0, 5400, 15)]
                 history[f"llamacpp:{name}_total{{{labels}}}"] = samples
     with serve(tmp_path_factory.mktemp("tokens"), history) as url:
-        client = PrometheusClient(MetricsSettings(url), 20)
+        client = PrometheusClient(MetricsSettings(url=url), 20)
         yield client.at
         client.close()
 

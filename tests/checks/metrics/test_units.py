@@ -7,7 +7,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import Exporter, QuerySubject, find_metric_source
 from gitops_rollout.api.metrics.presets import COUNTERS, Preset
 from gitops_rollout.api.policy.checks import build_check_query
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.arrivals import check_arrivals_stopped, engine_counter_selectors
 from gitops_rollout.checks.metrics.check_series import CheckRun, measure_check
 from gitops_rollout.checks.metrics.counts import Counts
@@ -108,7 +108,7 @@ def server(tmp_path_factory):
             samples = [(START + second, rate * min(600, second)) for second in range(0, 721, 30)]
             history[f"{name}{{{labels.rstrip(',')}}}"] = samples
     with serve(tmp_path_factory.mktemp("units"), history) as url:
-        yield PrometheusClient(MetricsSettings(url), 20)
+        yield PrometheusClient(MetricsSettings(url=url), 20)
 
 
 def subject(revision, stable=None):

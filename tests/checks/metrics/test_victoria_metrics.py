@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.metric_window import Soak
@@ -36,7 +36,7 @@ def clients(tmp_path_factory):
             ]
     folder = tmp_path_factory.mktemp("both")
     with prometheus.serve(folder, history) as first, victoria_metrics.serve(folder, history) as second:
-        yield [PrometheusClient(MetricsSettings(url), 20) for url in (first, second)]
+        yield [PrometheusClient(MetricsSettings(url=url), 20) for url in (first, second)]
 
 
 def flatten(result):
@@ -68,7 +68,7 @@ def test_the_newest_slices_are_not_copies_of_an_older_one(tmp_path):
     now = int(time.time())
     history = {"age": [(now - age, age) for age in range(900, -1, -5)]}
     with victoria_metrics.serve(tmp_path, history) as url:
-        client = PrometheusClient(MetricsSettings(url), 20)
+        client = PrometheusClient(MetricsSettings(url=url), 20)
         for ages in (range(900, -1, -15), [0]):
             (series,) = client.at("age", [datetime.fromtimestamp(now - age, UTC) for age in ages])
             assert series.samples == tuple((now - age, age) for age in ages)

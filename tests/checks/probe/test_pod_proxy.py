@@ -9,7 +9,7 @@ from threading import Event
 import pytest
 
 from gitops_rollout.api.policy.probe import Probe
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.checks.probe import client
 from gitops_rollout.checks.probe.judge import run_probe
 from gitops_rollout.checks.probe.targets import Target
@@ -38,7 +38,7 @@ class Pods:
     def probe(self, candidate, address, *, token=TOKEN, key="", timeout=10, tls=None):
         kubeconfig = self.folder / "kubeconfig"
         kubeconfig.write_text(json.dumps(self.server.kubeconfig(token)), encoding="utf-8")
-        proxy = open_pod_proxy(ClusterSettings("test", str(kubeconfig)), "default")
+        proxy = open_pod_proxy(ClusterSettings(context="test", kubeconfig=str(kubeconfig)), "default")
         stable = Engine(key=key, tls=candidate.tls)
         with ExitStack() as stack:
             ports = [stack.enter_context(serve_engine(engine)) for engine in (stable, candidate)]

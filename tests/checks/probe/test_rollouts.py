@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.checks.probe import client
 from gitops_rollout.checks.probe.targets import TargetFinder
 from gitops_rollout.planner.state.check_verdict import CheckVerdict

@@ -1,6 +1,6 @@
 """Choose the pod and the port that the probe calls."""
 
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import pytest

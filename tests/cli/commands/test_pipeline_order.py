@@ -6,7 +6,7 @@ import pytest
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from tests import gitrepo
 from tests.cli.shell import CommandResult, Team, create_team, run
 from tests.programs import program

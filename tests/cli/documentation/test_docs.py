@@ -17,7 +17,8 @@ from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.schema import SettingsModel, read_settings
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.cli.app import COMMANDS as TABLE
 from gitops_rollout.source.helm.release import read_release
 from gitops_rollout.source.items import ItemCategory, SourceItem
@@ -114,7 +115,7 @@ def test_documented_settings_are_valid() -> None:
 
 
 def test_every_setting_is_documented() -> None:
-    schema = SettingsModel.model_json_schema()
+    schema = Settings.model_json_schema()
     parts = [schema, *schema["$defs"].values()]
     known = {name for part in parts for name in part.get("properties", {})}
     documented = set(re.findall(r"\w+", "\n".join(page.read_text("utf-8") for page in PAGES)))

@@ -175,8 +175,12 @@ def run_with_signal(settings: Settings, moment: int) -> int:
 
 
 def test_a_signal_stops_the_service_at_whatever_moment_it_comes(tmp_path: Path) -> None:
-    pipeline = Pipeline("one", SourceSettings(str(tmp_path / "a")), OutputSettings(str(tmp_path / "b")))
-    settings = Settings((pipeline,), cache=str(tmp_path / "cache"))
+    pipeline = Pipeline(
+        name="one",
+        source=SourceSettings(url=str(tmp_path / "a")),
+        output=OutputSettings(url=str(tmp_path / "b")),
+    )
+    settings = Settings(pipelines=(pipeline,), cache=str(tmp_path / "cache"))
     before = [(number, signal.getsignal(number)) for number in (signal.SIGTERM, signal.SIGINT)]
     try:
         lines = run_with_signal(settings, 0)

@@ -3,7 +3,7 @@ and the log.
 """
 
 import shutil
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml

@@ -6,14 +6,14 @@ from contextlib import closing
 import pytest
 
 from gitops_rollout.api.errors import NotServed
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from tests.manual.clusters import define_kind
 
 
 def test_missing_kind_keeps_the_discovery_cache_until_it_is_installed(server, tmp_path):
     (tmp_path / "kubeconfig").write_text(json.dumps(server.kubeconfig()))
-    settings = ClusterSettings("test", str(tmp_path / "kubeconfig"))
+    settings = ClusterSettings(context="test", kubeconfig=str(tmp_path / "kubeconfig"))
 
     def list_in_new_pass(api_version, kind):
         with closing(KubernetesCluster(settings, tmp_path, 60)) as cluster:
@@ -33,7 +33,7 @@ def test_missing_kind_keeps_the_discovery_cache_until_it_is_installed(server, tm
 
 def test_reader_of_the_cache_never_meets_a_half_written_file(server, tmp_path):
     (tmp_path / "kubeconfig").write_text(json.dumps(server.kubeconfig()))
-    settings = ClusterSettings("test", str(tmp_path / "kubeconfig"))
+    settings = ClusterSettings(context="test", kubeconfig=str(tmp_path / "kubeconfig"))
     with closing(KubernetesCluster(settings, tmp_path, 60)) as cluster:
         cluster.listed("v1", "Pod", "default", {})
         before = (tmp_path / "discovery.json").read_text()

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.errors import ClusterUnavailable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.leases import KubernetesLeases
 from gitops_rollout.cluster.client.shared_state import ConfigMapStore
 from gitops_rollout.service.sharding import LEASE_SECONDS, RENEW_SECONDS, ReplicaMembership
@@ -36,7 +36,7 @@ def test_survivors_take_over_from_a_lost_replica_with_the_shipped_roles(
     kubeconfig.write_text(
         json.dumps(server.kubeconfig(service_account_token(server, OURS, OURS))), encoding="utf-8"
     )
-    settings = ClusterSettings("test", str(kubeconfig), OURS)
+    settings = ClusterSettings(context="test", kubeconfig=str(kubeconfig), namespace=OURS)
     with ExitStack() as stack:
         opened = [KubernetesLeases(settings, f"replica-{number}", tmp_path, 30) for number in range(3)]
         three = [

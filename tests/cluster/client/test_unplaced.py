@@ -3,7 +3,7 @@
 import json
 from contextlib import closing
 
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from gitops_rollout.cluster.client.unplaced_pods import list_unplaced_pods
@@ -13,7 +13,7 @@ PODS = "/api/v1/namespaces/default/pods"
 
 def test_only_pods_without_a_node_are_listed_and_keep_their_owner(server, tmp_path):
     (tmp_path / "kubeconfig").write_text(json.dumps(server.kubeconfig()))
-    settings = ClusterSettings("test", str(tmp_path / "kubeconfig"))
+    settings = ClusterSettings(context="test", kubeconfig=str(tmp_path / "kubeconfig"))
     owners = [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "chat-1", "uid": "1"}]
     nodes = {"placed": "gpu", "unplaced": ""}
     for name, node in nodes.items():

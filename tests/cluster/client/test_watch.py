@@ -9,7 +9,7 @@ from queue import Queue
 from typing import Any
 
 from gitops_rollout.api.errors import ClusterUnavailable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.client.watch import KubernetesWatch
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport
@@ -66,7 +66,7 @@ def test_a_watch_recovers_from_an_expired_version_and_ends_after_silence(
 ) -> None:
     create_pod(server)
     with server.away():
-        settings = ClusterSettings("test", str(write_kubeconfig(server, tmp_path)))
+        settings = ClusterSettings(context="test", kubeconfig=str(write_kubeconfig(server, tmp_path)))
     events = listen_in_background(
         ExpiredWatch(settings, tmp_path, silence_timeout=8).changes("v1", "Pod", LABEL)
     )
@@ -78,7 +78,7 @@ def test_a_watch_recovers_from_an_expired_version_and_ends_after_silence(
 
 def test_a_pipeline_is_woken_only_while_it_waits_for_the_cluster(server: ApiServer, tmp_path: Path) -> None:
     woken, connected = Queue[str](), Queue[KubernetesWatch]()
-    kubeconfig = ClusterSettings("test", str(write_kubeconfig(server, tmp_path)))
+    kubeconfig = ClusterSettings(context="test", kubeconfig=str(write_kubeconfig(server, tmp_path)))
 
     def connect() -> KubernetesWatch:
         connected.put(ExpiredWatch(kubeconfig, tmp_path))

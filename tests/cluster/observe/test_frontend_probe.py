@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from gitops_rollout.api.errors import NotReadable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.reader import KubernetesCluster
 from gitops_rollout.workloads.dynamograph.observation.frontend_readiness import (
     FRONTEND_PORT,

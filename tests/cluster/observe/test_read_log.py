@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from gitops_rollout.api.errors import NotReadable, NotServed
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.batching import MAX_SINGLE_REQUESTS, BatchedCluster
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.service.pipeline.connections import open_cluster
@@ -22,7 +22,7 @@ def test_changed_deleted_and_added_objects_are_found_on_a_real_server(server, tm
     kubeconfig.write_text(json.dumps(server.kubeconfig()), encoding="utf-8")
 
     def observe():
-        settings = ClusterSettings("test", str(kubeconfig))
+        settings = ClusterSettings(context="test", kubeconfig=str(kubeconfig))
         return closing(ClusterObserver(lambda: open_cluster(settings, tmp_path, 10)))
 
     def create_pod(name, owner):

@@ -3,13 +3,14 @@
 import json
 import shutil
 from contextlib import ExitStack
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 import pytest
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.service import jobs
 from tests import gitrepo
 from tests.cluster.support.stage import Stage

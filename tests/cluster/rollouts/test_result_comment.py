@@ -1,7 +1,7 @@
 """With a cluster, gates ask to confirm nothing, and one comment follows the rollout to its end."""
 
 import shutil
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.apply.branch import BranchApplier
 from gitops_rollout.cluster.apply.port import Applier
 from gitops_rollout.cluster.apply.results import ApplyResult
@@ -180,7 +180,9 @@ def create_applying_pipeline(server: ApiServer, folder: Path) -> ApplyingPipelin
 @contextmanager
 def open_applier(team: ApplyingPipeline) -> Iterator[KubernetesApplier]:
     team.settings()
-    settings = ClusterSettings("test", str(team.team.folder / "kubeconfig"), team.namespace)
+    settings = ClusterSettings(
+        context="test", kubeconfig=str(team.team.folder / "kubeconfig"), namespace=team.namespace
+    )
     with closing(KubernetesApplier(settings, team.namespace, team.team.folder / "seen", 20)) as cluster:
         yield cluster
 

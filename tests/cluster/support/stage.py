@@ -18,7 +18,7 @@ from typing import Any
 import yaml
 
 from gitops_rollout.api.json_values import at
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.reconcile.report.pass_report import Report, WorkloadReport

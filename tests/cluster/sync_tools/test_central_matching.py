@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.settings.lint import with_origins
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.sync_tools.owners import TRACKING_ID, Obstacle, OwnerState, find_old_owners
 from gitops_rollout.cluster.sync_tools.sync_requests import find_request_targets
@@ -11,7 +11,7 @@ from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools, t
 from gitops_rollout.output.object_names import ObjectName, name_of
 
 CHAT = ObjectName("apps", "Deployment", "serving", "chat")
-OUTPUT = OutputSettings("https://git.example.com/eu/rollouts.git", "main", "rollouts")
+OUTPUT = OutputSettings(url="https://git.example.com/eu/rollouts.git", branch="main", root="rollouts")
 FOLDER = "serving/chat/capacity"
 
 

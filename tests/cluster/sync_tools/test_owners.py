@@ -62,7 +62,9 @@ def tools_of(*values, **fields):
 
 
 def find(live, *values, accepted=(), **fields):
-    return find_old_owners(tools_of(*values, **fields), OutputSettings(""), {CHAT: live}, frozenset(accepted))
+    return find_old_owners(
+        tools_of(*values, **fields), OutputSettings(url=""), {CHAT: live}, frozenset(accepted)
+    )
 
 
 PROJECT = make("AppProject", "default")
@@ -162,7 +164,7 @@ def test_a_syncer_of_the_whole_output_is_no_old_owner():
     revision = ObjectName("apps", "ControllerRevision", "serving", "chat-r1")
     whole = kustomization("all", [CHAT_ID, "serving_chat-r1_apps_ControllerRevision"], path="rollouts")
     tools = tools_of(whole, kustomization("source", path="rollouts"))
-    owners = find_old_owners(tools, OutputSettings(""), {CHAT: {}, revision: {}})
+    owners = find_old_owners(tools, OutputSettings(url=""), {CHAT: {}, revision: {}})
     assert [owner.id for owner in owners] == ["Kustomization/source"]
     assert OutputSyncers(tools_of(whole), "rollouts").of_folder("serving/_others")
 
@@ -229,7 +231,7 @@ def test_only_an_object_that_moves_within_the_output_is_untracked(name, path, st
         live=lambda *_: {"apiVersion": "v1", **TRACKED},
         patch=lambda _live, change, _manager: patches.append(change) or True,
     )
-    HandOver(cluster, OutputSettings(""), {})._untrack_moved({CHAT: "v1"} if is_kept else {})
+    HandOver(cluster, OutputSettings(url=""), {})._untrack_moved({CHAT: "v1"} if is_kept else {})
     assert patches == [{"metadata": {"annotations": {TRACKING_ID: None}}}] * is_untracked
 
 

@@ -22,7 +22,11 @@ from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import ObjectKey, RenderedOrigin, unreachable_source
 from gitops_rollout.source.passthrough.reference_index import key_of
 
-PIPELINE = Pipeline("default", SourceSettings("specs"), OutputSettings("https://git.example.com/out"))
+PIPELINE = Pipeline(
+    name="default",
+    source=SourceSettings(url="specs"),
+    output=OutputSettings(url="https://git.example.com/out"),
+)
 CHAT = ("apps", "Deployment")
 RELEASE_ID = "serving_chat_helm.toolkit.fluxcd.io_HelmRelease"
 POST_BUILD = {"substituteFrom": [{"kind": "Secret", "name": "cluster"}]}

@@ -1,14 +1,14 @@
 """Every `/rollout` command is executed or refused exactly once, even when the forge or the pass fails."""
 
 import shutil
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from gitops_rollout.api.errors import BranchProtected
 from gitops_rollout.api.pull_request import PullRequestState
-from gitops_rollout.api.settings.settings import Secret
+from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.forge.commands.client import find_reply, send_command
 from gitops_rollout.forge.commands.comments import ReplyResult, promoted_by, read_replies
 from gitops_rollout.forge.providers import factory

@@ -1,7 +1,7 @@
 """ForgeApi against canned HTTP responses: error classes, rate limits, timeouts, tokens and proxies."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -14,7 +14,8 @@ from gitops_rollout.api.pull_request import (
     PullRequestContent,
     PullRequestState,
 )
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers import factory
 from gitops_rollout.infra.ports import Forge
 from tests.servers import canned_http
@@ -81,7 +82,12 @@ def fresh(
     """A factory for clients without cached responses or rate-limit state."""
     monkeypatch.setenv("TOKEN_OF_TESTS", "t0ken")
     terms = ForgeSettings(
-        answer_server.url, "platform/rollouts", Secret(env="TOKEN_OF_TESTS"), kind=request.param
+        url=answer_server.url,
+        repository="platform/rollouts",
+        token=Secret(env="TOKEN_OF_TESTS"),
+        kind=request.param,
+        labels=(),
+        remind_after=0,
     )
 
     def new_client() -> Forge:

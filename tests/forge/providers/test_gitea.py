@@ -3,7 +3,8 @@
 from types import SimpleNamespace
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers.factory import open_forge
 
 CONTENT = PullRequestContent("A title", "A body")
@@ -13,7 +14,16 @@ def test_duplicate_is_closed_without_an_edit_of_its_body(monkeypatch):
     monkeypatch.setenv("TOKEN_OF_TESTS", "t0ken")
     token = Secret(env="TOKEN_OF_TESTS")
     forge = open_forge(
-        ForgeSettings("https://git.example.com", "team/out", token, kind=ForgeKind.GITEA), "main", 5
+        ForgeSettings(
+            url="https://git.example.com",
+            repository="team/out",
+            token=token,
+            kind=ForgeKind.GITEA,
+            labels=(),
+            remind_after=0,
+        ),
+        "main",
+        5,
     )
     first, duplicate = (
         PullRequest(number, "", "gate", "c", PullRequestState.OPEN, CONTENT) for number in (1, 2)

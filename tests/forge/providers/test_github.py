@@ -1,7 +1,7 @@
 """Behaviour specific to GitHub: merge methods, merge queues, team reviewers, ETags and API URLs."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

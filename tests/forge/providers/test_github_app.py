@@ -1,7 +1,7 @@
 """A GitHub App authenticates with its private key, and its installation tokens are cached and renewed."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest
@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from gitops_rollout.api.errors import CredentialsRefused, RemoteUnavailable
-from gitops_rollout.api.settings.settings import GitHubApp
+from gitops_rollout.api.settings.credentials import GitHubApp
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.forge.providers.github_app import AppToken, InstalledApp
 from tests.forge.support.fake_testbeds import BOT, GitHubTestbed, on_github
@@ -83,7 +83,7 @@ def test_a_valid_token_outlasts_an_outage_of_the_api(github: GitHubTestbed, app:
 
 def test_each_missing_permission_is_named(github: GitHubTestbed, app: InstalledApp) -> None:
     def missing(app_id: str) -> list[tuple[str, bool]]:
-        settings = replace(github.terms, token=GitHubApp(app_id, app.key_file))
+        settings = replace(github.terms, token=GitHubApp(id=app_id, key_file=app.key_file))
         found = open_forge(settings, "main", 30).missing_permissions(["gitops-rollout"], ["platform/sre"])
         assert found is not None
         return [(permission.name, permission.essential) for permission in found]

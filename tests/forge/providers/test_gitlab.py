@@ -1,7 +1,7 @@
 """Behaviour specific to GitLab: approvals, merge trains, repeated statuses, reviewers and draft titles."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

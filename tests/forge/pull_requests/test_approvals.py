@@ -1,7 +1,7 @@
 """The commit status of a gate, the approval of a second person, and the approvers in `history`."""
 
 import json
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml
@@ -111,7 +111,7 @@ def require_second_person(team, tmp_path):
     server.git(team.source, MEL, "push", "--quiet", source.url, "main~1:refs/heads/main")
     server.git(tmp_path, MEL, "clone", "--quiet", source.url, "specs")
     team.configure(
-        source=SourceSettings(source.url, credentials=team.pipeline.output.credentials),
+        source=SourceSettings(url=source.url, credentials=team.pipeline.output.credentials),
         forge=replace(team.pipeline.forge, independent_approval=True),
     )
     team.on.require(GATE_STATUS_NAME)

@@ -1,6 +1,6 @@
 """A refused cosmetic write blocks nothing, and one failing gate stops no other."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,6 +1,6 @@
 """Mistakes that other pull request bots have made, checked on each forge."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import datetime, timedelta
 
 import pytest

@@ -1,12 +1,13 @@
 """Gates under the rules of a repository: up-to-date branches, reviewers and teams."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
 from gitops_rollout.api.errors import ForgeRefused
 from gitops_rollout.api.pull_request import PullRequestContent
-from gitops_rollout.api.settings.settings import Credentials, OutputSettings
+from gitops_rollout.api.settings.credentials import Credentials
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.setup.doctor.pipeline_checks import run_doctor_checks
@@ -175,9 +176,12 @@ def test_doctor_accepts_a_new_empty_repository(ground, tmp_path):
     ground.server.ask("root", "POST", f"/orgs/{gitea_testbed.OWNER}/repos", {"name": empty.name})
     place = f"/repos/{empty.repository}/collaborators/{gitea_testbed.BOT}"
     ground.server.ask("root", "PUT", place, {"permission": "admin"})
-    world, account = World(tmp_path), Credentials(password=empty.terms.token)
+    world, account = (
+        World(tmp_path),
+        Credentials(password_file=empty.terms.token.file, password_env=empty.terms.token.env),
+    )
     world.commit({"specs/chat.yaml": specs.serving("chat")})
-    world.configure(output=OutputSettings(empty.url, credentials=account), forge=empty.terms)
+    world.configure(output=OutputSettings(url=empty.url, credentials=account), forge=empty.terms)
     with world.open() as pipeline:
         finding = run_doctor_checks(pipeline)["forge"]
     assert (finding.answer, "untested" in finding.description) == (Answer.UNKNOWN, True)

@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.pull_request import PullRequestContent, PullRequestState
-from gitops_rollout.api.settings.settings import ForgeKind
+from gitops_rollout.api.settings.integrations import ForgeKind
 from tests.forge.support import gitea_testbed
 from tests.forge.support.fake_testbeds import TOKEN
 from tests.forge.support.team import create_team

@@ -1,6 +1,6 @@
 """The actions that PullRequestPlanner chooses for each state of a pull request, with and without its gate."""
 
-from dataclasses import replace
+from copy import replace
 
 from hypothesis import given
 from hypothesis import strategies as st

@@ -5,7 +5,7 @@ from urllib.parse import quote
 import pytest
 import requests
 
-from gitops_rollout.api.settings.settings import ForgeKind
+from gitops_rollout.api.settings.integrations import ForgeKind
 from gitops_rollout.forge.providers.github import auth_headers
 from tests.forge.support.fake_testbeds import TOKEN, FakeTestbed
 from tests.forge.support.gitea_testbed import GiteaTestbed

@@ -14,14 +14,16 @@ import subprocess
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestContent
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.infra.ports import Forge
 from tests.forge.support.testbed import OUTPUT
@@ -165,7 +167,15 @@ def on_external_forge(folder: Path) -> Iterator[ExternalTestbed]:
     """Yield a testbed on the server that the environment names."""
     values = {name: os.environ.get(f"{_NAME}_{name}", "") for name in ("URL", "REPOSITORY", "CA")}
     kind, token = ForgeKind(os.environ[_NAME]), Secret(env=f"{_NAME}_TOKEN")
-    terms = ForgeSettings(values["URL"], values["REPOSITORY"], token, values["CA"] or None, kind)
+    terms = ForgeSettings(
+        url=values["URL"],
+        repository=values["REPOSITORY"],
+        token=token,
+        ca_file=values["CA"] or None,
+        kind=kind,
+        labels=(),
+        remind_after=0,
+    )
     place = folder / "clone"
     subprocess.run(["git", "init", "--quiet", place], check=True)
     testbed = ExternalTestbed(terms, place, f"trial-{uuid.uuid4().hex[:10]}")

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from gitops_rollout.api.settings.settings import ForgeKind, ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.infra.ports import Forge
 from tests.forge.support.fakes import github, gitlab
@@ -40,7 +41,14 @@ class FakeTestbed:
 
     @property
     def terms(self) -> ForgeSettings:
-        return ForgeSettings(self.server_url, self.repository, Secret(str(self.token)), kind=self.kind)
+        return ForgeSettings(
+            url=self.server_url,
+            repository=self.repository,
+            token=Secret(str(self.token)),
+            kind=self.kind,
+            labels=(),
+            remind_after=0,
+        )
 
     @cached_property
     def forge(self) -> Forge:

@@ -6,7 +6,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from gitops_rollout.api.settings.settings import ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.forge.providers.factory import open_forge
 from gitops_rollout.infra.ports import Forge
 from tests.forge.support.testbed import MEL, OUTPUT, STRANGER, eventually
@@ -35,7 +36,13 @@ class GiteaTestbed:
     @property
     def terms(self) -> ForgeSettings:
         return ForgeSettings(
-            self.server.url, self.repository, Secret(str(self.token)), str(self.server.authority)
+            url=self.server.url,
+            repository=self.repository,
+            token=Secret(str(self.token)),
+            ca_file=str(self.server.authority),
+            kind=ForgeKind.GITEA,
+            labels=(),
+            remind_after=0,
         )
 
     @cached_property

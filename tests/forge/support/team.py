@@ -1,10 +1,13 @@
 """A test pipeline whose output repository is on a forge, so that its gates are pull requests."""
 
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from gitops_rollout.api.pull_request import PullRequest, PullRequestState
-from gitops_rollout.api.settings.settings import Credentials, ForgeKind, OutputSettings
+from gitops_rollout.api.settings.credentials import Credentials
+from gitops_rollout.api.settings.integrations import ForgeKind
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.infra.ports import NewCommit, RefUpdate
 from gitops_rollout.reconcile.publisher import GATE_REF_PATTERN
 from tests import gitrepo
@@ -58,12 +61,14 @@ def create_team(ground: ForgeTestbed, folder: Path, account: Credentials | None 
     """
     make_bare(folder / "source.git")
     created = Team(folder, ground=ground, bare=ground.bare)
-    account = account or Credentials(password=ground.terms.token)
+    account = account or Credentials(
+        password_file=ground.terms.token.file, password_env=ground.terms.token.env
+    )
     assert account.password is not None
     over_http = ground.url.startswith("http")
     created.configure(
         output=OutputSettings(
-            ground.url, credentials=account if over_http else None, ca_file=ground.terms.ca_file
+            url=ground.url, credentials=account if over_http else None, ca_file=ground.terms.ca_file
         ),
         forge=replace(ground.terms, token=account.password, labels=("gitops-rollout",)),
     )

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from gitops_rollout.api.settings.settings import ForgeSettings
+from gitops_rollout.api.settings.integrations import ForgeSettings
 from gitops_rollout.infra.ports import Forge
 
 OUTPUT = "main"

@@ -1,6 +1,6 @@
 """Git over HTTP against servers that refuse, fail, disconnect, hang or redirect."""
 
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

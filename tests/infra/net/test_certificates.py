@@ -21,14 +21,14 @@ from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
 from gitops_rollout.api.router.calls import RouterCall, RouterPod
-from gitops_rollout.api.settings.settings import (
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import (
     ClusterSettings,
     ForgeKind,
     ForgeSettings,
     MetricsSettings,
     NotificationFormat,
     NotifySettings,
-    Secret,
 )
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.checks.probe.client import PodClient
@@ -87,7 +87,7 @@ class Server:
             "contexts": [{"name": "test", "context": {"cluster": "it", "user": "me"}}],
         }
         path.write_text(json.dumps(config), encoding="utf-8")
-        return ClusterSettings("test", str(path))
+        return ClusterSettings(context="test", kubeconfig=str(path))
 
 
 def reaches(call, context, ca):
@@ -122,7 +122,7 @@ def call_pod_proxy(server):
 
 
 def call_prometheus(server):
-    with closing(PrometheusClient(MetricsSettings(server.url, ca_file=str(server.ca)), 30)) as client:
+    with closing(PrometheusClient(MetricsSettings(url=server.url, ca_file=str(server.ca)), 30)) as client:
         client.at("up", [NOW])
 
 
@@ -130,14 +130,22 @@ def call_forge(server):
     token = server.ca.with_name("token")
     token.write_text("secret", encoding="utf-8")
     settings = ForgeSettings(
-        server.url, "a/b", Secret(str(token)), kind=ForgeKind.GITEA, ca_file=str(server.ca)
+        url=server.url,
+        repository="a/b",
+        token=Secret(str(token)),
+        kind=ForgeKind.GITEA,
+        ca_file=str(server.ca),
+        labels=(),
+        remind_after=0,
     )
     with closing(open_forge(settings, "main", 30)) as client:
         client.latest()
 
 
 def call_receiver(server):
-    settings = NotifySettings("hub", NotificationFormat.SLACK, server.url, ca_file=str(server.ca))
+    settings = NotifySettings(
+        name="hub", form=NotificationFormat.SLACK, url=server.url, ca_file=str(server.ca)
+    )
     with closing(HttpReceiver(settings, 30)) as client:
         client.send("1", b"{}", "application/json", NOW)
 

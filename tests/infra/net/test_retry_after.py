@@ -8,7 +8,7 @@ from threading import Thread
 import pytest
 
 from gitops_rollout.api.errors import ClusterUnavailable, NotReadable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client import connection
 from gitops_rollout.cluster.client.applier import KubernetesApplier
 from gitops_rollout.cluster.client.reader import KubernetesCluster

@@ -16,14 +16,14 @@ from gitops_rollout.api.errors import ClusterUnavailable, RolloutError, Transien
 from gitops_rollout.api.policy.probe import Api
 from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterPod
-from gitops_rollout.api.settings.settings import (
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import (
     ClusterSettings,
     ForgeKind,
     ForgeSettings,
     MetricsSettings,
     NotificationFormat,
     NotifySettings,
-    Secret,
 )
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.checks.probe.client import PodClient
@@ -70,7 +70,7 @@ class BlackHole:
             "contexts": [{"name": "test", "context": {"cluster": "it", "user": "me"}}],
         }
         path.write_text(json.dumps(config), encoding="utf-8")
-        return ClusterSettings("test", str(path))
+        return ClusterSettings(context="test", kubeconfig=str(path))
 
 
 @pytest.fixture
@@ -91,13 +91,20 @@ def call_ssh(hole: BlackHole) -> None:
 
 def call_forge(hole: BlackHole, kind: ForgeKind) -> None:
     (hole.folder / "token").write_text("secret", encoding="utf-8")
-    settings = ForgeSettings(hole.url, "a/b", Secret(str(hole.folder / "token")), kind=kind)
+    settings = ForgeSettings(
+        url=hole.url,
+        repository="a/b",
+        token=Secret(str(hole.folder / "token")),
+        kind=kind,
+        labels=(),
+        remind_after=0,
+    )
     with closing(open_forge(settings, "main", 1)) as client:
         client.latest()
 
 
 def call_prometheus(hole: BlackHole) -> None:
-    with closing(PrometheusClient(MetricsSettings(hole.url), 1)) as client:
+    with closing(PrometheusClient(MetricsSettings(url=hole.url), 1)) as client:
         client.at("up", [NOW])
 
 
@@ -142,7 +149,9 @@ def call_access(hole: BlackHole) -> None:
 
 
 def call_receiver(hole: BlackHole) -> None:
-    with closing(HttpReceiver(NotifySettings("hub", NotificationFormat.SLACK, hole.url), 1)) as client:
+    with closing(
+        HttpReceiver(NotifySettings(name="hub", form=NotificationFormat.SLACK, url=hole.url), 1)
+    ) as client:
         client.send("1", b"{}", "application/json", NOW)
 
 

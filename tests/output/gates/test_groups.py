@@ -1,6 +1,6 @@
 """`gateGroup`: one gate approves the same step of several workloads, which otherwise stay independent."""
 
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

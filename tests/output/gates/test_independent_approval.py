@@ -1,13 +1,16 @@
 """Independent approval: a gate needs an approver who wrote none of the commits that changed the revision."""
 
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 
 import pytest
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.pull_request import ReviewApproval
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import ConfigMapMode, ForgeSettings, Secret, SourceSettings
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
+from gitops_rollout.api.settings.parsing import read_settings
+from gitops_rollout.api.settings.settings import ConfigMapMode, SourceSettings
 from gitops_rollout.api.settings.source_forge import source_forge
 from gitops_rollout.forge.pull_requests.change_authors import ChangeAuthors, SourceChange
 from gitops_rollout.forge.pull_requests.independent_approval import IndependentApproval
@@ -167,8 +170,15 @@ def test_an_automatic_gate_is_exempt_only_after_a_step_and_under_the_same_policy
     ],
 )
 def test_the_source_is_looked_up_only_on_the_same_server(tmp_path, server, url, expected):
-    forge = ForgeSettings(server, "acme/rollouts", Secret("token"))
-    resolved = source_forge(replace(World(tmp_path).pipeline, source=SourceSettings(url), forge=forge))
+    forge = ForgeSettings(
+        url=server,
+        repository="acme/rollouts",
+        token=Secret("token"),
+        kind=ForgeKind.GITEA,
+        labels=(),
+        remind_after=0,
+    )
+    resolved = source_forge(replace(World(tmp_path).pipeline, source=SourceSettings(url=url), forge=forge))
     assert (resolved and resolved.repository) == expected
 
 

@@ -3,7 +3,8 @@
 import pytest
 
 from gitops_rollout.api.errors import Refused
-from gitops_rollout.api.settings.settings import ForgeSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from gitops_rollout.reconcile.gate_approval import Approver, GateToMerge, merge_gate
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from tests import gitrepo
@@ -12,7 +13,14 @@ from tests.reconcile.support import specs
 from tests.reconcile.support.observed import ObservedWorld
 from tests.reconcile.support.world import World, key, partition
 
-UNREACHABLE_FORGE = ForgeSettings("https://127.0.0.1:1", "platform/rollouts", Secret(env="PATH"))
+UNREACHABLE_FORGE = ForgeSettings(
+    url="https://127.0.0.1:1",
+    repository="platform/rollouts",
+    token=Secret(env="PATH"),
+    kind=ForgeKind.GITEA,
+    labels=(),
+    remind_after=0,
+)
 
 
 @pytest.fixture

@@ -1,7 +1,8 @@
 """Routed graphs under Cluster proof whose workers share a few GPUs. Every commit is applied at once."""
 
 from collections import defaultdict
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from types import SimpleNamespace
 

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from gitops_rollout.api.settings.schema import read_settings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.service.dashboard.live_data import BackgroundCache, LiveData
 from gitops_rollout.service.dashboard.status_board import StatusBoard
 from gitops_rollout.service.pipeline.runner import open_pipeline

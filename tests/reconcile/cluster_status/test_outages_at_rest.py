@@ -1,13 +1,13 @@
 """The running service reports that nothing serves, although its passes skip the workload."""
 
 import json
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
+from gitops_rollout.api.settings.integrations import NotificationFormat, NotifySettings
+from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.service import jobs
 from gitops_rollout.service.sharding import ReplicaMembership
@@ -50,7 +50,7 @@ def on_call(groups, caplog, monkeypatch):
     groups.now -= timedelta(days=1)
     monkeypatch.setattr(jobs, "datetime", on_call)
     with serve_post_handler(on_call.receive) as url:
-        notify = (NotifySettings("hub", NotificationFormat.CLOUD_EVENTS, url),)
+        notify = (NotifySettings(name="hub", form=NotificationFormat.CLOUD_EVENTS, url=url),)
         settings = replace(read_settings(groups.settings), listen=ANY_PORT, notify=notify)
         with run_service(settings, caplog) as on_call.service:
             yield on_call

@@ -3,12 +3,13 @@
 import shutil
 import subprocess
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-from gitops_rollout.api.settings.schema import settings_from_urls
+from gitops_rollout.api.settings.parsing import settings_from_urls
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests.abort.faults import small_disk

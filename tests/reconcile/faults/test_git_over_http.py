@@ -1,13 +1,14 @@
 """Passes against a Git server over HTTP: a whole rollout, wrong credentials, outages and timeouts."""
 
 from collections.abc import Iterator
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.errors import BranchProtected, CredentialsRefused, RemoteUnavailable
-from gitops_rollout.api.settings.settings import Credentials, OutputSettings, Secret, SourceSettings
+from gitops_rollout.api.settings.credentials import Credentials
+from gitops_rollout.api.settings.settings import OutputSettings, SourceSettings
 from tests import gitrepo
 from tests.reconcile.support.scenarios import merged_gate
 from tests.reconcile.support.specs import serving
@@ -29,11 +30,11 @@ def world(git_server: GitServer, tmp_path: Path) -> World:
     password, user = tmp_path / "password", tmp_path / "user"
     password.write_text(GitServer.password)
     user.write_text(GitServer.username)
-    secrets = Credentials(Secret(file=str(user)), Secret(file=str(password)))
+    secrets = Credentials(username_file=str(user), password_file=str(password))
     http_world = World(tmp_path)
     http_world.configure(
-        source=SourceSettings(git_server.url("source.git"), credentials=secrets),
-        output=OutputSettings(git_server.url("output.git"), credentials=secrets),
+        source=SourceSettings(url=git_server.url("source.git"), credentials=secrets),
+        output=OutputSettings(url=git_server.url("output.git"), credentials=secrets),
     )
     return http_world
 

@@ -124,7 +124,7 @@ def test_overlong_names_are_shortened_to_distinct_stable_file_names(world: World
 
 
 def test_several_folders_are_sources(world: World) -> None:
-    world.configure(source=SourceSettings(str(world.source), paths=("a", "b")))
+    world.configure(source=SourceSettings(url=str(world.source), paths=("a", "b")))
     world.commit({"a/chat.yaml": serving(), "b/notes.yaml": config(), "c/more.yaml": config("more")})
     world.settle()
     assert [path for path in world.tree() if path.endswith(("notes.yaml", "more.yaml"))] == [NOTES]

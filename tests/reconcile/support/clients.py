@@ -4,7 +4,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import timedelta
 
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
@@ -87,5 +87,5 @@ def create_team(kind, folder):
     world = kind(folder)
     gitrepo.commit_files(world.output, "main", {"README.md": "The output."})
     world.workload = WorkloadKey("serving", "Deployment", "chat")
-    world.configure(cluster=ClusterSettings("unused", dry_run=False))
+    world.configure(cluster=ClusterSettings(context="unused", dry_run=False))
     return world

@@ -1,6 +1,7 @@
 """Several pipelines with one source and one output branch. The test merges their gates."""
 
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command, CommandKind

@@ -2,12 +2,13 @@
 
 import json
 from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 
 import yaml
 
 from gitops_rollout.api.errors import ClusterUnavailable
-from gitops_rollout.api.settings.settings import ClusterSettings
+from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.client.batching import BatchedCluster
 from tests import gitrepo
 from tests.reconcile.support.world import World, unwrapped
@@ -88,7 +89,7 @@ class ObservedWorld(World):
 
     def __post_init__(self):
         super().__post_init__()
-        self.configure(cluster=ClusterSettings("unused"))
+        self.configure(cluster=ClusterSettings(context="unused"))
 
     @contextmanager
     def open(self, around=unwrapped):

@@ -4,8 +4,8 @@ import shutil
 import subprocess
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from copy import copy
-from dataclasses import dataclass, field, replace
+from copy import copy, replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -54,9 +54,12 @@ class World:
             gitrepo.make_bare(self.source)
             gitrepo.make_bare(self.output)
         self.pipeline = Pipeline(
-            "test", SourceSettings(str(self.source)), OutputSettings(str(self.output)), kthena=Kthena.MAIN
+            name="test",
+            source=SourceSettings(url=str(self.source)),
+            output=OutputSettings(url=str(self.output)),
+            kthena=Kthena.MAIN,
         )
-        self.settings = Settings((self.pipeline,), cache=str(self.cache), timeout=20)
+        self.settings = Settings(pipelines=(self.pipeline,), cache=str(self.cache), timeout=20)
 
     @property
     def source(self) -> Path:

@@ -60,7 +60,7 @@ class SenderHarness:
     async def told(self) -> RouterReplies | None:
         """Run the sender once and return the routers' replies."""
         routers = HttpRouters(self.credentials, timeout_seconds=60)
-        sender = PolicySender(self.graph.line, OutputSettings("", root=ROOT), self.shown, routers)
+        sender = PolicySender(self.graph.line, OutputSettings(url="", root=ROOT), self.shown, routers)
         await asyncio.to_thread(sender.send)
         return sender.replies.get(self.graph.key)
 

@@ -1,13 +1,13 @@
 """Test the dashboard of a service that has just started, on rollouts that went wrong in a real cluster."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from jsonschema import Draft202012Validator
 from playwright.sync_api import expect
 
-from gitops_rollout.api.settings.schema import read_settings
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
+from gitops_rollout.api.settings.parsing import read_settings
 from tests import gitrepo
 from tests.journeys.cases import Case
 from tests.journeys.exporter import Exporter
@@ -93,7 +93,7 @@ def test_a_failing_prometheus_is_shown_and_asked_only_once(start, path):
         queries.append(body)
         return 500, {"status": "error", "errorType": "internal", "error": "<b>out of memory"}
 
-    with serve_post_handler(refuse) as url, start(metrics=MetricsSettings(url)) as service:
+    with serve_post_handler(refuse) as url, start(metrics=MetricsSettings(url=url)) as service:
         detail_when(service, path, lambda detail: "out of memory" in detail["series"][0]["error"])
         assert service.get(path).text.count("&lt;b&gt;out of memory") == 2
         assert (len(queries), service.failures()) == (1, [])

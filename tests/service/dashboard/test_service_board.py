@@ -1,6 +1,6 @@
 """Test that the dashboard of a running service follows Git, also on a replica that runs no passes."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
 
 import pytest

@@ -1,7 +1,7 @@
 """Test that with `auth` set, only probes, signed webhooks and the metrics port work without a token."""
 
 import socket
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import requests
@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.api.settings.settings import Secret
+from gitops_rollout.api.settings.credentials import AuthSettings, WebhookSettings
 from tests.cli.shell import start_process
 from tests.cli.support.processes import wait_until
 from tests.reconcile.support.specs import serving
@@ -52,7 +52,10 @@ def tokens(tmp_path):
 @pytest.fixture
 def service(world, tokens, caplog):
     (tokens.parent / "hook").write_text("hook-secret")
-    secrets = {"auth": Secret(str(tokens)), "webhooks": Secret(str(tokens.parent / "hook"))}
+    secrets = {
+        "auth": AuthSettings(token_file=str(tokens)),
+        "webhooks": WebhookSettings(secret_file=str(tokens.parent / "hook")),
+    }
     with run_service(
         replace(world.settings, listen=ANY_PORT, metrics_listen=ANY_PORT, **secrets), caplog
     ) as instance:

@@ -14,7 +14,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from gitops_rollout.api.errors import RemoteUnavailable
 from gitops_rollout.api.failures import Failure
-from gitops_rollout.api.settings.settings import MetricsSettings
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.service.metrics.endpoint import MetricsEndpoint
 from gitops_rollout.service.metrics.store import COUNTERS, MetricsStore
@@ -86,7 +86,7 @@ def ours(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 def test_every_dashboard_query_returns_data(ours: str, title: str, query: str) -> None:
     filled = re.sub(r"\$(pipeline|namespace)", ".*", query).replace("$__rate_interval", "1m")
     assert "$" not in filled
-    result = PrometheusClient(MetricsSettings(ours), 20).at(filled, [after_noon(5)])
+    result = PrometheusClient(MetricsSettings(url=ours), 20).at(filled, [after_noon(5)])
     assert result
     assert all(value > 0 for series in result for _, value in series.samples), title
 

@@ -8,7 +8,8 @@ import hmac
 import json
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -18,7 +19,7 @@ import pytest
 
 from gitops_rollout.api.errors import ReceiverUnavailable
 from gitops_rollout.api.failures import Component, Failure
-from gitops_rollout.api.settings.settings import NotificationFormat, NotifySettings
+from gitops_rollout.api.settings.integrations import NotificationFormat, NotifySettings
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.infra.net.retry_after import Pauses
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
@@ -180,7 +181,9 @@ def test_a_message_is_signed_over_id_time_and_body(
 ) -> None:
     secret = tmp_path / "secret"
     secret.write_text("whsec_" + base64.b64encode(b"key").decode())
-    settings = NotifySettings("hub", NotificationFormat.CLOUD_EVENTS, f"{hub[0]}/ok", secret_file=str(secret))
+    settings = NotifySettings(
+        name="hub", form=NotificationFormat.CLOUD_EVENTS, url=f"{hub[0]}/ok", secret_file=str(secret)
+    )
     raw = encode_message(NotificationFormat.CLOUD_EVENTS, RolloutNotification("abc", STABLE_ROW), NOW)
     with closing(HttpReceiver(settings, 10)) as receiver:
         receiver.send("abc", raw, "application/cloudevents+json", NOW)
@@ -191,7 +194,7 @@ def test_a_message_is_signed_over_id_time_and_body(
 
 
 def test_a_redirect_is_not_followed(hub: tuple[str, list[tuple[dict[str, str], bytes]]]) -> None:
-    settings = NotifySettings("hub", NotificationFormat.SLACK, f"{hub[0]}/moved")
+    settings = NotifySettings(name="hub", form=NotificationFormat.SLACK, url=f"{hub[0]}/moved")
     with closing(HttpReceiver(settings, 10)) as receiver, pytest.raises(ReceiverUnavailable, match="302"):
         receiver.send("abc", b"{}", "application/json", NOW)
 
@@ -199,7 +202,7 @@ def test_a_redirect_is_not_followed(hub: tuple[str, list[tuple[dict[str, str], b
 @pytest.mark.parametrize("scheme", ["http", "unknown"])
 def test_a_failed_delivery_does_not_reveal_the_url(hub, tmp_path, scheme):
     (tmp_path / "url").write_text(f"{hub[0].replace('http', scheme)}/hunter2")
-    settings = NotifySettings("hub", NotificationFormat.TEAMS, url_file=str(tmp_path / "url"))
+    settings = NotifySettings(name="hub", form=NotificationFormat.TEAMS, url_file=str(tmp_path / "url"))
     with closing(HttpReceiver(settings, 10)) as receiver, pytest.raises(ReceiverUnavailable) as raised:
         receiver.send("abc", b"{}", "application/json", NOW)
     assert "hunter2" not in str(raised.value)
@@ -222,13 +225,13 @@ def clock(monkeypatch):
 )
 def test_slack_gets_one_message_a_second(hub, clock, form, waited):
     for _ in range(3):
-        with closing(HttpReceiver(NotifySettings("hub", form, f"{hub[0]}/ok"), 10)) as receiver:
+        with closing(HttpReceiver(NotifySettings(name="hub", form=form, url=f"{hub[0]}/ok"), 10)) as receiver:
             receiver.send("abc", b"{}", "application/json", NOW)
     assert (len(hub[1]), clock[0]) == (3, waited)
 
 
 def test_nothing_is_sent_before_retry_after_has_passed(hub, clock):
-    settings, requests = NotifySettings("hub", NotificationFormat.TEAMS, f"{hub[0]}/busy"), []
+    settings, requests = NotifySettings(name="hub", form=NotificationFormat.TEAMS, url=f"{hub[0]}/busy"), []
     for second in (0, 10, 31):
         clock[0] = second
         with closing(HttpReceiver(settings, 10)) as receiver, pytest.raises(ReceiverUnavailable):

@@ -1,12 +1,13 @@
 """A receiver learns that an old owner has come back, and then of each second copy that it starts."""
 
 import json
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 from gitops_rollout.api.failures import Failure
-from gitops_rollout.api.settings.settings import NotificationFormat, OutputSettings, Pipeline, SourceSettings
+from gitops_rollout.api.settings.integrations import NotificationFormat
+from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, SourceSettings
 from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState
 from gitops_rollout.cluster.sync_tools.syncers import SyncTools, tool_object
 from gitops_rollout.output.object_names import ObjectName
@@ -16,7 +17,7 @@ from gitops_rollout.service.pipeline import old_owners
 from gitops_rollout.service.pipeline.old_owners import OldOwnerCheck
 from gitops_rollout.source.retired_owners import RetiredOwner, RetirementRecord
 
-PIPELINE = Pipeline("default", SourceSettings("specs"), OutputSettings("output"))
+PIPELINE = Pipeline(name="default", source=SourceSettings(url="specs"), output=OutputSettings(url="output"))
 WORKLOADS = dict.fromkeys(ObjectName("apps", "Deployment", "serving", name) for name in ("chat", "coder"))
 OWNER = OldOwner(tool_object("Application", "argocd", "old"), OwnerState.ACTIVE, tuple(WORKLOADS))
 RECORD = RetirementRecord((RetiredOwner("default", "Application", "argocd", "old", "", "", rendered=False),))

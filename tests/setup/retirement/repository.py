@@ -22,7 +22,9 @@ from gitops_rollout.source.sync_overlays import list_sources
 
 URL = "https://git.example.com/team/specs"
 PIPELINE = Pipeline(
-    "default", SourceSettings(URL, paths=("specs",)), OutputSettings(URL, branch="rollouts", root="rollouts")
+    name="default",
+    source=SourceSettings(url=URL, paths=("specs",)),
+    output=OutputSettings(url=URL, branch="rollouts", root="rollouts"),
 )
 SERVER = "{apiVersion: v1, kind: ConfigMap, metadata: {name: chat, namespace: serving}}\n"
 

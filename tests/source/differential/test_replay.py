@@ -1,7 +1,7 @@
 """A pipeline reads the objects that the real tool applied, or refuses the input by name."""
 
 from contextlib import chdir
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 from typing import NamedTuple
 

@@ -2,7 +2,7 @@
 
 import io
 import tarfile
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 from gitops_rollout.source.helm.runner import HelmRunner

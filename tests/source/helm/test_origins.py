@@ -43,7 +43,7 @@ def read(repo, files, template=ECHO, published=()):
     )
     repo.write(chart(main=template) | {"flux/sources.yaml": git} | files)
     reader = helm_reader(repo, builder=KustomizeRunner(Path(program("kustomize"))))
-    access = ChartAccess(SourceSettings(URL), published=frozenset(published))
+    access = ChartAccess(SourceSettings(url=URL), published=frozenset(published))
     return repo.read(replace(reader, parser=replace(reader.parser, chart_access=access)))
 
 

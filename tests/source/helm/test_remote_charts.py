@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 import yaml
 
-from gitops_rollout.api.settings.settings import ChartRepository
+from gitops_rollout.api.settings.chart_repositories import ChartRepository
 from gitops_rollout.source.helm.release import NotRendered, RemoteChart
 from gitops_rollout.source.helm.remote_charts import ChartAccess
 from tests import gitrepo
@@ -225,7 +225,7 @@ def test_chart_release_can_name_a_remote_chart_or_dependency(team, server, form)
     ],
 )
 def test_only_exact_versions_below_an_allowed_url_are_accepted(repository, name, version):
-    access = ChartAccess(repositories=(ChartRepository("oci://charts.example/team"),))
+    access = ChartAccess(repositories=(ChartRepository(url="oci://charts.example/team"),))
     assert access.find_repository(RemoteChart.parse("OCI://Charts.example/team/", "llm", "v1.0.0-rc.1"))
     with pytest.raises(NotRendered) as refusal:
         access.find_repository(RemoteChart.parse(repository, name, version))

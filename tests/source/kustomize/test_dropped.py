@@ -55,7 +55,7 @@ def test_folder_stays_off_after_its_deletion_until_it_is_named(world):
     push(world, model("embed"))
     assert published(world) == ["prod/chat", "serving/embed"]
 
-    world.configure(source=SourceSettings(str(world.source), inner_paths=("specs/models/coder",)))
+    world.configure(source=SourceSettings(url=str(world.source), inner_paths=("specs/models/coder",)))
     world.poll()
     assert "serving/coder" in published(world)
     assert RECORD not in world.tree()

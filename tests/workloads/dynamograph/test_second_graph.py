@@ -1,6 +1,6 @@
 """Strategy Parallel for graphs with gangs, long names and references to themselves."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,7 +1,7 @@
 """A pod template that sets one of Kthena's labels is published safely, or refused with the remedy."""
 
 import copy
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,6 +1,6 @@
 """A revision's pool: its selector, port, name and rendered object."""
 
-from dataclasses import replace
+from copy import replace
 from typing import Any
 
 import pytest

@@ -1,6 +1,6 @@
 """Rule names are unique across routes, and an upgrade alone renames none."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from gitops_rollout.api.errors import MetricsUnavailable
-from gitops_rollout.api.settings.settings import MetricsSettings, Secret
+from gitops_rollout.api.settings.credentials import Secret
+from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from tests.checks.metrics.support.canned_server import canned_server
 from tests.checks.metrics.support.vllm_history import after_noon
@@ -21,5 +22,5 @@ def error_for_response(body: object, status: int = 200, secret: Secret | None = 
         canned_server(status, json.dumps(body).encode()) as server,
         pytest.raises(MetricsUnavailable) as raised,
     ):
-        ask(MetricsSettings(server.url, token=secret))
+        ask(MetricsSettings(url=server.url, token_file=secret and secret.file))
     return raised.value

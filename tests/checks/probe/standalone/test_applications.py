@@ -5,7 +5,7 @@ import json
 import shlex
 import time
 from contextlib import ExitStack
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
 from itertools import count
 from pathlib import Path

@@ -1,6 +1,6 @@
 """A gate that approves a whole rollout says so, in the words of `status`."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,6 +1,6 @@
 """External checks in the planner: which gates they hold, and what a verdict is bound to."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

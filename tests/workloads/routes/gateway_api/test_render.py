@@ -1,6 +1,6 @@
 """The rendered HTTPRoute and ReferenceGrants: their shape, and where they send requests."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from hypothesis import given

@@ -1,22 +1,36 @@
-"""Validate the settings for Git credentials, webhook secrets and commit signing.
+"""The settings for Git credentials, webhook secrets, access tokens and commit signing.
 
 Secrets and keys never appear in the settings file; it only names the file or environment variable that holds
 them.
 """
 
+from dataclasses import dataclass
 from typing import Annotated
 
 from pydantic import BeforeValidator, Field, model_validator
 
-from gitops_rollout.api.settings.field_types import Line, LocalPath, StrictModel, Text
-from gitops_rollout.api.settings.settings import Credentials, GitHubApp, Secret, Signers, Signing
+from gitops_rollout.api.settings.field_types import Line, LocalPath, Text
+from gitops_rollout.api.value_model import ValueModel
+
+
+@dataclass(frozen=True, slots=True)
+class Secret:
+    """A reference to a secret: either a file or an environment variable. It is read at each use."""
+
+    file: str | None = None
+    env: str | None = None
+
+
+def optional_secret(file: str | None, env: str | None) -> Secret | None:
+    """Return a reference to a secret; None if neither a file nor a variable is named."""
+    return Secret(file, env) if file or env else None
 
 
 def _number_as_text(value: object) -> object:
     return str(value) if type(value) is int else value
 
 
-class GitHubAppModel(StrictModel):
+class GitHubApp(ValueModel):
     """A GitHub App that is installed on the repository."""
 
     id: Annotated[Line, BeforeValidator(_number_as_text)] = Field(
@@ -25,7 +39,7 @@ class GitHubAppModel(StrictModel):
     key_file: LocalPath = Field(description="A file with the app's private key.")
 
 
-class CredentialsModel(StrictModel):
+class Credentials(ValueModel):
     """Where to read the credentials for one Git remote."""
 
     username_file: LocalPath | None = Field(
@@ -40,7 +54,7 @@ class CredentialsModel(StrictModel):
     password_env: Text | None = Field(
         default=None, description="An environment variable with the token, instead of passwordFile."
     )
-    github_app: GitHubAppModel | None = Field(
+    github_app: GitHubApp | None = Field(
         default=None, description="Authenticate as a GitHub App, instead of with a password."
     )
     ssh_key_file: LocalPath | None = Field(
@@ -51,7 +65,7 @@ class CredentialsModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _check_combination(self) -> CredentialsModel:
+    def _check_combination(self) -> Credentials:
         if (self.username_file and self.username_env) or (self.password_file and self.password_env):
             raise ValueError("a secret comes from a file or from an environment variable, not from both")
         if self.github_app and (self.password_file or self.password_env):
@@ -60,8 +74,16 @@ class CredentialsModel(StrictModel):
             raise ValueError("sshKeyFile needs knownHostsFile, to verify the server's host key")
         return self
 
+    @property
+    def username(self) -> Secret | None:
+        return optional_secret(self.username_file, self.username_env)
 
-class WebhooksModel(StrictModel):
+    @property
+    def password(self) -> Secret | GitHubApp | None:
+        return self.github_app or optional_secret(self.password_file, self.password_env)
+
+
+class WebhookSettings(ValueModel):
     """Where to read the secret that forges sign webhooks with."""
 
     secret_file: LocalPath | None = Field(
@@ -72,43 +94,50 @@ class WebhooksModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_secret(self) -> WebhooksModel:
+    def _require_one_secret(self) -> WebhookSettings:
         if bool(self.secret_file) is bool(self.secret_env):
             raise ValueError("name a secretFile or a secretEnv")
         return self
 
+    @property
+    def secret(self) -> Secret:
+        """Return the reference to the secrets, of which there is one per line."""
+        return Secret(self.secret_file, self.secret_env)
 
-class CredentialsPairModel(StrictModel):
+
+class AuthSettings(ValueModel):
+    """Where to read the access tokens for the dashboard and the API."""
+
+    token_file: LocalPath | None = Field(
+        default=None, description="A file with the accepted tokens, one per line."
+    )
+    token_env: Text | None = Field(
+        default=None, description="An environment variable with the tokens, instead of tokenFile."
+    )
+
+    @model_validator(mode="after")
+    def _require_one_token_source(self) -> AuthSettings:
+        if (self.token_file is None) is (self.token_env is None):
+            raise ValueError("name either tokenFile or tokenEnv")
+        return self
+
+    @property
+    def tokens(self) -> Secret:
+        return Secret(self.token_file, self.token_env)
+
+
+class CredentialsPair(ValueModel):
     """The credentials for the source and for the output repository."""
 
-    source: CredentialsModel | None = Field(
+    source: Credentials | None = Field(
         default=None, description="Credentials that may read the source repository."
     )
-    output: CredentialsModel | None = Field(
+    output: Credentials | None = Field(
         default=None, description="Credentials that may push to the output repository."
     )
 
 
-def credentials_from_model(model: CredentialsModel | None) -> Credentials | None:
-    if model is None:
-        return None
-    app = model.github_app
-    return Credentials(
-        username=optional_secret(model.username_file, model.username_env),
-        password=GitHubApp(app.id, app.key_file)
-        if app
-        else optional_secret(model.password_file, model.password_env),
-        ssh_key_file=model.ssh_key_file,
-        known_hosts_file=model.known_hosts_file,
-    )
-
-
-def optional_secret(file: str | None, env: str | None) -> Secret | None:
-    """Return a reference to a secret; None if neither a file nor a variable is named."""
-    return Secret(file, env) if file or env else None
-
-
-class SigningModel(StrictModel):
+class Signing(ValueModel):
     """The private key that signs our commits."""
 
     ssh_key_file: LocalPath | None = Field(
@@ -122,7 +151,7 @@ class SigningModel(StrictModel):
     )
 
     @model_validator(mode="after")
-    def _require_one_key(self) -> SigningModel:
+    def _require_one_key(self) -> Signing:
         if bool(self.ssh_key_file) is bool(self.gpg_key_file):
             raise ValueError("name an sshKeyFile or a gpgKeyFile")
         if self.gpg_passphrase_file and not self.gpg_key_file:
@@ -131,12 +160,12 @@ class SigningModel(StrictModel):
             )
         return self
 
-    def settings(self) -> Signing:
-        file = self.gpg_key_file or self.ssh_key_file or ""
-        return Signing(file, bool(self.gpg_key_file), self.gpg_passphrase_file)
+    @property
+    def key_file(self) -> str:
+        return self.gpg_key_file or self.ssh_key_file or ""
 
 
-class SignersModel(StrictModel):
+class Signers(ValueModel):
     """The public keys that may sign commits of the source."""
 
     allowed_signers_file: LocalPath | None = Field(
@@ -145,10 +174,7 @@ class SignersModel(StrictModel):
     gpg_keys_file: LocalPath | None = Field(default=None, description="A file with exported public GPG keys.")
 
     @model_validator(mode="after")
-    def _require_signers(self) -> SignersModel:
+    def _require_signers(self) -> Signers:
         if not (self.allowed_signers_file or self.gpg_keys_file):
             raise ValueError("name an allowedSignersFile (SSH), a gpgKeysFile, or both")
         return self
-
-    def settings(self) -> Signers:
-        return Signers(self.allowed_signers_file, self.gpg_keys_file)
