@@ -5,7 +5,7 @@ and `json_values` (accessors for manifests held as plain dicts). `impact` descri
 pods, `failures` the outages of external systems, and `pull_request` the forge's objects. `config_maps` has
 the types of versioned ConfigMaps. `controllers` and `gateway_profiles` name the Kthena, Dynamo and Gateway
 API implementations that users can select. `base_model` and `validation` support the pydantic models that
-validate user input.
+validate user input, and `value_model` those that the program then keeps as its policies and settings.
 
 `errors` classifies exceptions by what happens next. `hold` is the reason why a due step must wait, `targets`
 has each revision's addresses for a user's own route, and `rbac` describes permissions. `duration` parses

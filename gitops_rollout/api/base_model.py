@@ -56,6 +56,15 @@ def written_type(annotated: object) -> object:
     return next((marker.annotation for marker in markers if isinstance(marker, WrittenAs)), inner)
 
 
+def writable_fields(model: type[BaseModel]) -> dict[str, object]:
+    """Return the type of each field that users can write, by its name in YAML."""
+    return {
+        field.alias or name: field.rebuild_annotation()
+        for name, field in model.model_fields.items()
+        if NOT_WRITTEN not in field.metadata
+    }
+
+
 class DocumentModel(BaseModel):
     """Base model for user-written documents: camelCase keys, no unknown fields, immutable.
 

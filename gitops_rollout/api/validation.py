@@ -7,7 +7,7 @@ from typing import Annotated, get_args, get_origin
 from pydantic import BaseModel, ValidationError
 from pydantic_core import ErrorDetails
 
-from gitops_rollout.api.base_model import NOT_WRITTEN, written_type
+from gitops_rollout.api.base_model import writable_fields, written_type
 from gitops_rollout.api.problems import Problem
 
 _MESSAGES = {
@@ -103,11 +103,7 @@ def _fields(annotation: object) -> dict[str, object]:
     if arguments := get_args(annotation):
         return {name: type_ for argument in arguments for name, type_ in _fields(argument).items()}
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
-        return {
-            field.alias or name: field.rebuild_annotation()
-            for name, field in annotation.model_fields.items()
-            if NOT_WRITTEN not in field.metadata
-        }
+        return writable_fields(annotation)
     return {}
 
 

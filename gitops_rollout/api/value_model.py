@@ -4,7 +4,7 @@ A field's annotation is the type that the program sees. The markers here describ
 differs: `Items` is a list in YAML and a tuple in Python, and users cannot write a `Derived` field at all.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from operator import itemgetter
@@ -40,7 +40,9 @@ def from_list(*, min_length: int | None = None, max_length: int | None = None) -
     def build(annotation: object, handler: GetCoreSchemaHandler) -> CoreSchema:
         item = handler.generate_schema(get_args(annotation)[0])
         written = core_schema.list_schema(item, min_length=min_length, max_length=max_length)
-        return core_schema.no_info_after_validator_function(tuple, written)
+        return core_schema.no_info_after_validator_function(
+            tuple, written, serialization=core_schema.simple_ser_schema("any")
+        )
 
     return GetPydanticSchema(build)
 
@@ -79,9 +81,9 @@ class ValueModel(DocumentModel):
         cls.__pydantic_custom_init__ = False  # or validation would pass its raw input to `__init__`
 
     @classmethod
-    def restore(cls, values: dict[str, Any]) -> Self:
-        """Build an instance from a value for every field. None of them counts as written."""
-        return cls.__new__(cls)._initialize(values, set())
+    def assemble(cls, values: dict[str, Any], written: Iterable[str] = ()) -> Self:
+        """Like the constructor, but only the fields in `written` count as written."""
+        return cls.__new__(cls)._initialize(_layout(cls).defaults | values, set(written))
 
     def __replace__(self, /, **changes: Any) -> Self:
         return self._copy(changes, {*self.model_fields_set, *changes})
@@ -95,6 +97,10 @@ class ValueModel(DocumentModel):
         if attribute not in self.__dict__:
             raise AttributeError(f"{type(self).__name__} has no field {attribute}")
         return attribute in self.model_fields_set
+
+    def written_values(self) -> dict[str, Any]:
+        """Return the value of each written field, by its attribute."""
+        return {name: self.__dict__[name] for name in self.model_fields_set}
 
     def __post_init__(self) -> None:
         """Raise ValueError if an invariant is broken. User input is checked by validators instead."""

@@ -10,6 +10,7 @@ Problem codes:
 - POLICY_UNUSED (warning): a RevisionRollout's workload is not in the source.
 """
 
+import copy
 import json
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -18,7 +19,7 @@ from itertools import permutations
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.calendar import Freeze
-from gitops_rollout.api.policy.calendar_schema import read_freeze
+from gitops_rollout.api.policy.freezes import read_freeze
 from gitops_rollout.api.policy.gateway import SERVICE_ROUTE
 from gitops_rollout.api.policy.parsing import (
     FOLDER_ANNOTATION,
@@ -300,7 +301,7 @@ def _parse_freeze(item: SourceItem) -> Freeze:
     if item.problems:
         scope, _ = read_freeze({"spec": {"namespaces": at(item.value, "spec", "namespaces")}})
         freeze = assume_freeze(freeze.name, scope.namespaces)
-    return replace(freeze, file=item.file, document=item.document)
+    return copy.replace(freeze, file=item.file, document=item.document)
 
 
 def _parse_rollout(item: SourceItem, options: ParseOptions) -> RevisionRollout | None:

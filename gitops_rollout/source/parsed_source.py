@@ -709,7 +709,7 @@ def _locate_problem(problem: Problem, revision_rollout: RevisionRollout | None, 
     fields = revision_rollout.fields if revision_rollout is not None else None
     name = _INHERITABLE_FIELDS.get(re.split(r"[.\[]", problem.path)[0])
     # The RevisionRollout does not set this field, so `file` has no such path: name it in the message.
-    if name is not None and (fields is None or getattr(fields, name) is None):
+    if name is not None and (fields is None or not fields.is_written(name)):
         message = f"{problem.path} of its policy: {problem.message}"
         return replace(problem, file=file, path="", message=message)
     return problem.within(file, revision_rollout.document if revision_rollout is not None else 0).under(
@@ -721,8 +721,8 @@ _INHERITABLE_FIELDS = {
     "steps": "steps",
     "proof": "proof",
     "strategy": "strategy",
-    "renames": "renames_graph",
-    "renamesGraph": "renames_graph",
+    "renames": "renames",
+    "renamesGraph": "renames",
     "capacity": "capacity",
     "retireDelay": "retire_delay",
     "parking": "parking",

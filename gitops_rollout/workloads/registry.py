@@ -6,6 +6,7 @@ controller versions. The module also converts workload references such as `ms/ch
 the schema facts that are needed across all kinds.
 """
 
+import copy
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -175,7 +176,7 @@ def drop_default_strategy(policy: Policy, kind: Kind | None) -> Policy:
     redundant = (
         policy.strategy is Strategy.IN_PLACE and kind is not None and kind.under(policy.strategy) == kind
     )
-    return replace(policy, strategy=None) if redundant else policy
+    return copy.replace(policy, strategy=None) if redundant else policy
 
 
 @cache

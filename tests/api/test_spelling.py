@@ -8,8 +8,8 @@ from gitops_rollout.api.controllers import Dynamo, Kthena
 from gitops_rollout.api.documents.single_document import load_single
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.policy.calendar_schema import read_freeze
 from gitops_rollout.api.policy.checks import fill_placeholders
+from gitops_rollout.api.policy.freezes import read_freeze
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.steps import Share, normalize_step_name
 from gitops_rollout.api.settings.parsing import read_settings

@@ -15,7 +15,7 @@ from pydantic import TypeAdapter
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
-from gitops_rollout.api.policy.checks_schema import CheckEntry, check_from_model
+from gitops_rollout.api.policy.check_entries import CheckEntry
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.infra.ports import Series
 from gitops_rollout.planner.state.facts import Answer
@@ -30,7 +30,7 @@ _CHECK = TypeAdapter(CheckEntry)
 
 
 def parse_check(text):
-    return check_from_model(_CHECK.validate_python(yaml.safe_load(text)))
+    return _CHECK.validate_python(yaml.safe_load(text))
 
 
 class Requests:

@@ -105,7 +105,9 @@ def test_37_2_b_is_scaled_down_only_after_it_is_drained() -> None:
     assert stage.through("drained").sizes[B] == {"Frontend": 0, "Prefill": 2, "Decode": 0}
 
 
-@pytest.mark.parametrize("capacity", [Capacity(), Capacity(Amount(25, percent=True), Amount(1))])
+@pytest.mark.parametrize(
+    "capacity", [Capacity(), Capacity(max_surge=Amount(25, percent=True), max_unavailable=Amount(1))]
+)
 def test_37_3_serving_replicas_never_fall_under_the_budget(capacity: Capacity) -> None:
     stage = rollout_after(terms=policy(capacity=capacity))
     while stage.gate is not None and stage.traffic[1][-1] != (B, 50):

@@ -1,6 +1,6 @@
 """Clients fare no worse with the service than with `kubectl apply`, whatever a commit changes together."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

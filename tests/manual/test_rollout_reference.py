@@ -5,14 +5,15 @@ import re
 import pytest
 import yaml
 
+from gitops_rollout.api.base_model import writable_fields
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.presets import COUNTERS, QUERIES, Preset
-from gitops_rollout.api.policy.checks_schema import CheckModel
+from gitops_rollout.api.policy.check_entries import CheckSpec
 from gitops_rollout.api.policy.gateway_schema import GatewayModel
 from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
-from gitops_rollout.api.policy.parsing import read_policy
-from gitops_rollout.api.policy.probe_requests import RequestModel
-from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
+from gitops_rollout.api.policy.parsing import RolloutSpec, read_policy
+from gitops_rollout.api.policy.policy import PolicySpec
+from gitops_rollout.api.policy.probe_requests import RequestSpec
 from gitops_rollout.api.settings.integrations import (
     ClusterSettings,
     ForgeSettings,
@@ -39,7 +40,7 @@ PROBE_FIELDS = {
 
 
 def fields_of(model):
-    return {field.alias for field in model.model_fields.values()}
+    return set(writable_fields(model))
 
 
 def documented_fields(page, heading):
@@ -68,11 +69,11 @@ def documented_defaults(page, heading):
         (SETTINGS, "Cluster", fields_of(ClusterSettings)),
         (SETTINGS, "Prometheus", fields_of(MetricsSettings)),
         (SETTINGS, "Notifications", fields_of(NotifySettings)),
-        (POLICY, "Fields", fields_of(PolicyModel) - {"renamesGraph"}),
-        (POLICY, "Fields of a RevisionRollout", fields_of(RolloutModel) - fields_of(PolicyModel)),
-        (CHECKS, "Metric checks", fields_of(CheckModel) - {"external", "beforeTraffic"} - PROBE_FIELDS),
+        (POLICY, "Fields", fields_of(PolicySpec) - {"renamesGraph"}),
+        (POLICY, "Fields of a RevisionRollout", fields_of(RolloutSpec) - fields_of(PolicySpec)),
+        (CHECKS, "Metric checks", fields_of(CheckSpec) - {"external", "beforeTraffic"} - PROBE_FIELDS),
         ("guides/probe.md", "Settings", PROBE_FIELDS | {"onFailure", "maxRatio"}),
-        ("guides/probe.md", "Add requests", fields_of(RequestModel)),
+        ("guides/probe.md", "Add requests", fields_of(RequestSpec)),
         ("reference/traffic.md", "The route", fields_of(GatewayModel)),
     ],
 )
@@ -82,7 +83,7 @@ def test_table_lists_exactly_the_fields_of_its_schema(page, heading, fields):
 
 def test_every_nested_setting_is_on_the_settings_page():
     definitions = Settings.model_json_schema()["$defs"]
-    models = [model for name, model in definitions.items() if name.endswith("Model")]
+    models = [model for model in definitions.values() if "properties" in model]
     spans = code_spans((DOCS / SETTINGS).read_text("utf-8").rpartition("```")[2])
     names = set(re.findall(r"\w+", " ".join(spans)))
     assert [name for model in models for name in model["properties"] if name not in names] == []

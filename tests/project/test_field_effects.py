@@ -5,44 +5,45 @@ setting makes it do nothing, add a rule to `source/lint/fields.py` or `api/setti
 it below.
 """
 
-from typing import get_args
+from typing import Annotated, get_args, get_origin
 
 from pydantic import BaseModel
 
-from gitops_rollout.api.policy.calendar_schema import FreezeModel
+from gitops_rollout.api.base_model import writable_fields, written_type
+from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
-from gitops_rollout.api.policy.schema import RolloutModel
+from gitops_rollout.api.policy.parsing import RolloutSpec
 from gitops_rollout.api.settings.integrations import NotifySettings
 from gitops_rollout.api.settings.lint import PIPELINE_RULES, RECEIVER_RULES
 from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.source.lint.fields import RULES
 
 ALWAYS_USED = {
-    "SettingsModel": "pipelines identity signing cache limits timeout",
-    "PipelineModel": "name source output credentials defaultNamespace others maxConcurrent cluster forge "
+    "Settings": "pipelines identity signing cache limits timeout",
+    "Pipeline": "name source output credentials defaultNamespace others maxConcurrent cluster forge "
     "previews allowedNamespaces allowedClusterKinds",
-    "SourceModel": "url branch signatures",
-    "SignersModel": "allowedSignersFile gpgKeysFile",
-    "OutputModel": "url branch root foreignRoots",
-    "CredentialsPairModel": "source output",
-    "GitHubAppModel": "id keyFile",
-    "ClusterModel": "observe status",
-    "MetricsModel": "url headers matchLabels",
-    "ForgeModel": "type url repository",
-    "IdentityModel": "name mail",
-    "LimitsModel": "fileBytes depth nodes documents",
-    "RolloutModel": "suspend revisionHistoryLimit onNewRevision windows",
-    "WindowModel": "cron duration tz",
-    "StepModel": "name",
-    "CapacityModel": "maxSurge",
+    "SourceSettings": "url branch signatures",
+    "Signers": "allowedSignersFile gpgKeysFile",
+    "OutputSettings": "url branch root foreignRoots",
+    "CredentialsPair": "source output",
+    "GitHubApp": "id keyFile",
+    "ClusterSettings": "observe status",
+    "MetricsSettings": "url headers matchLabels",
+    "ForgeSettings": "type url repository",
+    "Identity": "name mail",
+    "ReadingLimits": "fileBytes depth nodes documents",
+    "RolloutSpec": "suspend revisionHistoryLimit onNewRevision windows",
+    "Window": "cron duration tz",
+    "Step": "name",
+    "Capacity": "maxSurge",
     "GatewayModel": "targetPort implementation timeouts",
-    "HeaderModel": "name value",
+    "Header": "name value",
     "PickerModel": "name port template replicas",
     "ProfileModel": "pools weightedPools headers services",
     "AdoptModel": "revisionLabel",
     "LabelModel": "key value",
-    "ReleaseGroupModel": "name",
-    "FreezeModel": "from reason",
+    "ReleaseGroup": "name",
+    "Freeze": "from reason",
     "ReleaseSpec": "chart valuesFiles values fileValues releaseName kubeVersion apiVersions from repository",
     "ReleaseOrigin": "kind name file ignoreFields",
     "FileValue": "name path",
@@ -50,59 +51,59 @@ ALWAYS_USED = {
 """Used whenever the mapping that holds them is."""
 
 REFUSED_WHERE_UNUSED = {
-    "PipelineModel": "apply defaultPolicy",
-    "SourceModel": "paths",
-    "ChartRepositoryModel": "usernameFile usernameEnv passwordFile passwordEnv caFile plainHttp",
+    "Pipeline": "apply defaultPolicy",
+    "SourceSettings": "paths",
+    "ChartRepository": "usernameFile usernameEnv passwordFile passwordEnv caFile plainHttp",
     "ReleaseSpec": "version",
     "ReleaseOrigin": "sourceFile skipVerify valuesFiles",
-    "ClusterModel": "inCluster context kubeconfig",
-    "MetricsModel": "tokenFile tokenEnv usernameFile usernameEnv passwordFile passwordEnv",
-    "ForgeModel": "tokenFile tokenEnv githubApp independentApproval",
-    "SigningModel": "sshKeyFile gpgKeyFile gpgPassphraseFile",
-    "RolloutModel": "proof strategy parking deletion replicasFrom policyRef route gateway routerPolicy",
-    "StepModel": "traffic",
-    "CheckModel": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
+    "ClusterSettings": "inCluster context kubeconfig",
+    "MetricsSettings": "tokenFile tokenEnv usernameFile usernameEnv passwordFile passwordEnv",
+    "ForgeSettings": "tokenFile tokenEnv githubApp independentApproval",
+    "Signing": "sshKeyFile gpgKeyFile gpgPassphraseFile",
+    "RolloutSpec": "proof strategy parking deletion replicasFrom policyRef route gateway routerPolicy",
+    "Step": "traffic",
+    "CheckSpec": "name noData requests renamedModels ignoredModels vectorLength answerChanges timeout "
     "contextLength compareAnswers loadTest",
-    "ProbeKeyModel": "namespace workload keyFile",
-    "ProbeTlsModel": "namespace workload caFile serverName",
+    "ProbeKey": "namespace workload keyFile",
+    "ProbeTls": "namespace workload caFile serverName",
     "GatewayModel": "parentRefs hostnames matches component backend",
-    "ReleaseGroupModel": "components",
-    "ContractModel": "edge contract",
-    "RouterPolicyModel": "mode port path auth tls",
-    "RouterAuthModel": "tokenFile certificateFile keyFile",
-    "RouterTlsModel": "caFile serverName",
+    "ReleaseGroup": "components",
+    "Contract": "edge contract",
+    "RouterSettings": "mode port path auth tls",
+    "RouterAuth": "tokenFile certificateFile keyFile",
+    "RouterTls": "caFile serverName",
 }
 """A combination in which they could do nothing is an error."""
 
 WARNED_ELSEWHERE = {
-    "SettingsModel": "notify",  # SETTING_INEFFECTIVE under `once`
-    "PipelineModel": "after knownFields relaxedRules confirmDeletion",  # the name matches nothing
-    "RolloutModel": "workload failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
-    "StepModel": "replicas soak gate checks",
-    "TrafficModel": "header weight",
-    "CheckModel": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic"
+    "Settings": "notify",  # SETTING_INEFFECTIVE under `once`
+    "Pipeline": "after knownFields relaxedRules confirmDeletion",  # the name matches nothing
+    "RolloutSpec": "workload failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
+    "Step": "replicas soak gate checks",
+    "Traffic": "header weight",
+    "CheckSpec": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic"
     " lowTraffic",
-    "ReleaseGroupModel": "revisionAffinity",
-    "FreezeModel": "until namespaces",
+    "ReleaseGroup": "revisionAffinity",
+    "Freeze": "until namespaces",
     "PinnedVersion": "name",
 }
 """They get a warning that needs more than a row in a table."""
 
 USED_ON_DEMAND = {
-    "SettingsModel": "kustomize helm",
-    "PipelineModel": "kthena dynamo dynamoVersion crds metrics configMaps chartRepositories",
-    "ChartRepositoryModel": "url",
+    "Settings": "kustomize helm",
+    "Pipeline": "kthena dynamo dynamoVersion crds metrics configMaps chartRepositories",
+    "ChartRepository": "url",
     "ReleaseSpec": "hooks crds pinnedVersions",
     "PinnedVersion": "version appVersion",
 }
 """They describe the installation, and apply as soon as the source holds something that needs them."""
 
 FOR_THE_SERVICE = {
-    "SettingsModel": "interval jitter listen webhooks replicas auth metricsListen",
-    "NotifyModel": "name form url urlFile",
-    "WebhooksModel": "secretFile secretEnv",
-    "PlaceModel": "inCluster context kubeconfig",
-    "AuthModel": "tokenFile tokenEnv",
+    "Settings": "interval jitter listen webhooks replicas auth metricsListen",
+    "NotifySettings": "name form url urlFile",
+    "WebhookSettings": "secretFile secretEnv",
+    "ClusterAccess": "inCluster context kubeconfig",
+    "AuthSettings": "tokenFile tokenEnv",
 }
 """`run` always uses them. Other commands share its settings file, and evidently neither poll nor listen."""
 
@@ -110,22 +111,23 @@ FOR_THE_SERVICE = {
 def models_in(annotation):
     if isinstance(annotation, type) and issubclass(annotation, BaseModel):
         yield annotation
-    for argument in get_args(annotation):
+    for argument in (
+        [written_type(annotation)] if get_origin(annotation) is Annotated else get_args(annotation)
+    ):
         yield from models_in(argument)
 
 
 def fields_of(model, prefix=""):
     """Yield the path of each field below a model, and its name as `Model.field`."""
-    for name, field in model.model_fields.items():
-        written = field.alias or name
+    for written, annotation in writable_fields(model).items():
         yield f"{prefix}{written}", f"{model.__name__}.{written}"
-        for nested in models_in(field.annotation):
+        for nested in models_in(annotation):
             yield from fields_of(nested, f"{prefix}{written}.")
 
 
 def fields_with_a_rule():
     paths_by_model = {
-        RolloutModel: [rule.path for rule in RULES],
+        RolloutSpec: [rule.path for rule in RULES],
         Pipeline: [path for rule in PIPELINE_RULES for path in rule.paths],
         NotifySettings: [path for rule in RECEIVER_RULES for path in rule.paths],
     }
@@ -137,6 +139,6 @@ def test_every_field_is_classified_exactly_once():
     listed = [
         f"{model}.{name}" for table in tables for model, names in table.items() for name in names.split()
     ]
-    models = (Settings, RolloutModel, FreezeModel, ReleaseSpec)
+    models = (Settings, RolloutSpec, Freeze, ReleaseSpec)
     existing = {name for model in models for _, name in fields_of(model)}
     assert sorted([*listed, *fields_with_a_rule()]) == sorted(existing)

@@ -22,7 +22,7 @@ from tests.preview.simulate.support.runs import SCENARIOS
 KEY = SCENARIOS["plain"].key
 CAUSES = {
     "Queue": lambda name: {"holds": (_queue_hold([WorkloadKey(name, KEY.kind, name)], 1),)},
-    "Freeze": lambda name: {"freezes": (Freeze(name, reason=name),)},
+    "Freeze": lambda name: {"freezes": (Freeze(name=name, reason=name),)},
     "Environment": lambda name: {"holds": (EarlierEnvironments([name]).find_hold(KEY, "c", NOON, None),)},
 }
 
@@ -56,13 +56,13 @@ def test_a_name_never_changes_the_advice(kind: str, name: str) -> None:
 
 def test_json_has_the_hold_as_data_beside_its_text() -> None:
     end = NOON + timedelta(days=1)
-    gate = _gate_json(report_under(freezes=(Freeze("launch", end=end),)))
+    gate = _gate_json(report_under(freezes=(Freeze(name="launch", end=end),)))
     assert gate["closed"] == "freeze launch"
     assert gate["hold"] == {"kind": "Freeze", "subject": ["launch"], "until": end.isoformat(), "remedy": ""}
 
 
 def test_the_end_of_a_soak_is_not_shown_as_the_end_of_a_freeze() -> None:
-    report = report_under(soaking=True, freezes=(Freeze("launch"),))
+    report = report_under(soaking=True, freezes=(Freeze(name="launch"),))
     assert report.gate_from is not None
     waiting = status_of(report).waiting
     assert (waiting.what, waiting.who) == ("freeze launch", "the freeze's owner")

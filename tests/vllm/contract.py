@@ -11,7 +11,7 @@ import aiohttp
 import pytest
 
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
+from gitops_rollout.api.policy.check_entries import CheckSpec
 from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
@@ -99,7 +99,7 @@ def list_queries(namespace):
         return recorder.answer(query, moments)
 
     for written in Checks(Engine.VLLM).to_json():
-        check = check_from_model(CheckModel.model_validate(written))
+        check = CheckSpec.model_validate(written).resolve()
         evaluate_check(check, Soak(replace(SUBJECT, namespace=namespace), (check,), 600, 0, 0, 800), record)
     return sorted(query for query in queries if f'namespace="{namespace}"' in query)
 

@@ -1,11 +1,13 @@
-"""Rollout policies: the RolloutPolicy, RevisionRollout and Freeze documents, and the values that they
-produce.
+"""Rollout policies: the RolloutPolicy, RevisionRollout and Freeze documents, and their effective values.
 
-Start with `Policy` in `policy`, the effective policy of one workload. Its parts are in `steps`, `amounts`,
-`checks`, `calendar`, `gateway`, `soak`, `probe`, `strategy` and `router_settings`. A document is validated by
-the pydantic models in `schema`, `calendar_schema`, `checks_schema` and `gateway_schema`, converted by
-`parsing`, and combined with the other applicable documents by `merge`. A field is declared on `Policy`, with
-the tools of `fields`. `chart_release_schema` is the model of a ChartRelease, and `probe_requests` parses
-ProbeRequests. `crds` generates the CRDs from the models, and `weakening` reports where a new policy protects
-less than the old one. `skipped_steps` reports the same for a rollout that skips steps. No I/O.
+Each field is declared once, on a frozen pydantic model. Start with `policy`. Its parts are in `steps`,
+`amounts`, `soak`, `checks` (with `check_entries` and `check_limits`), `probe`, `calendar`, `strategy`,
+`router_settings` and `gateway`. `gateway_schema` has the fields from which a route is resolved.
+
+`parsing` reads a document, and `merge` combines those that apply to a workload. `freezes` and
+`probe_requests` read the other kinds, and `chart_release_schema` is the model of a ChartRelease.
+
+`fields` derives the stored form from the models, and `short_form` shortens it for digests and reports. `crds`
+generates the CRDs, and `weakening` reports where a new policy protects less than the old one. `skipped_steps`
+reports the same for a rollout that skips steps. No I/O.
 """

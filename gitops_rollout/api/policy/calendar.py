@@ -9,17 +9,31 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from typing import Annotated
 from zoneinfo import ZoneInfo
 
 from cronsim import CronSim, CronSimError
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    WithJsonSchema,
+)
 
-from gitops_rollout.api.duration import format_duration, parse_duration
+from gitops_rollout.api.base_model import DURATION_SCHEMA
+from gitops_rollout.api.duration import format_duration, parse_duration_value
 from gitops_rollout.api.hold import Hold, HoldKind
-from gitops_rollout.api.json_values import Json, Object, mapping, text
-from gitops_rollout.api.spelling.instants import parse_zone
+from gitops_rollout.api.json_values import Json, text
+from gitops_rollout.api.policy.fields import (
+    DURATION,
+    StoredModel,
+)
+from gitops_rollout.api.spelling.instants import parse_instant, parse_zone
+from gitops_rollout.api.value_model import UNCOMPARED, Derived, Items, OrNull, ValueModel
 
 LONGEST_WINDOW = 31 * 86_400
 _CRON_FIELD = re.compile(r"[0-9A-Za-z*,/#-]{1,80}", re.ASCII)
+_NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?", re.ASCII)
 _A_MONDAY = datetime(2001, 1, 1, tzinfo=UTC)
 _MAX_ADJACENT_WINDOWS = 5_000
 """After this many consecutive windows without a gap, the calendar counts as open forever."""
@@ -53,17 +67,24 @@ def check_length(duration: int) -> int:
     return duration
 
 
-@dataclass(frozen=True, slots=True)
-class Window:
-    """A recurring period in which rollouts may advance: `duration` seconds from each time `cron` fires.
+_Length = Annotated[
+    int, BeforeValidator(parse_duration_value), AfterValidator(check_length), DURATION_SCHEMA, DURATION
+]
 
-    The duration is elapsed time, so an 8h window lasts 8 hours across a daylight saving change in `tz` too. A
-    start within a skipped hour moves to the end of that hour; a start within a repeated hour happens once.
-    """
 
-    cron: str
-    duration: int
-    tz: str
+class Window(StoredModel):
+    """One window: when it opens and for how long."""
+
+    cron: Annotated[str, AfterValidator(check_cron)] = Field(
+        description="When the window opens, in cron syntax: minute, hour, day, month, weekday, such as "
+        '"0 9 * * 1-5".'
+    )
+    """A start in a skipped hour moves to the end of that hour; one in a repeated hour happens once."""
+    duration: _Length = Field(description="How long the window stays open, such as 8h; at most 31d.")
+    """Elapsed seconds, so an 8h window lasts 8 hours across a daylight saving change in `tz` too."""
+    tz: Annotated[str, AfterValidator(parse_zone)] = Field(
+        description="The time zone of the cron line, such as Europe/Berlin or UTC."
+    )
 
     def __post_init__(self) -> None:
         check_cron(self.cron)
@@ -100,39 +121,48 @@ class Window:
         except OverflowError, ValueError:
             return  # beyond the range of datetime
 
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        return {"cron": self.cron, "duration": format_duration(self.duration), "tz": self.tz}
-
-    @classmethod
-    def from_json(cls, value: Json) -> Window:
-        """Parse the output of `to_json`. Raises ValueError if a field is missing or invalid."""
-        fields = mapping(value)
-        return cls(
-            cron=text(fields.get("cron")),
-            duration=parse_duration(text(fields.get("duration"))),
-            tz=text(fields.get("tz")),
-        )
-
     def __str__(self) -> str:
         return f'"{self.cron}" for {format_duration(self.duration)} {self.tz}'
 
 
-@dataclass(frozen=True, slots=True)
-class Freeze:
-    """A period in which no rollout advances, even inside a window.
+def _parse_instant(value: Json) -> datetime:
+    return parse_instant(text(value))
 
-    Without `start` it has always been active. Without `end` it lasts until its file is removed. Without
-    `namespaces` it applies to all of them.
-    """
 
-    name: str
-    start: datetime | None = None
-    end: datetime | None = None
-    reason: str = ""
-    namespaces: tuple[str, ...] = ()
-    file: str = field(default="", compare=False)
-    document: int = field(default=0, compare=False)
+def _check_namespaces(value: tuple[str, ...]) -> tuple[str, ...]:
+    if not value:
+        raise ValueError("an empty list freezes nothing; leave namespaces out to freeze all of them")
+    return value
+
+
+def _check_namespace(value: str) -> str:
+    if not _NAMESPACE.fullmatch(value):
+        raise ValueError(
+            f"{value[:40]!r} is not a namespace name; use at most 63 characters: a-z, 0-9 and inner dashes"
+        )
+    return value
+
+
+_Instant = Annotated[datetime, BeforeValidator(_parse_instant), WithJsonSchema({"type": "string"})]
+_Namespaces = Annotated[
+    Items[Annotated[str, AfterValidator(_check_namespace)]], AfterValidator(_check_namespaces)
+]
+
+
+class Freeze(ValueModel):
+    """A period in which no rollout advances."""
+
+    name: Derived[str] = ""
+    start: Annotated[_Instant | None, Field(alias="from")] = Field(
+        None, description="Start of the freeze, such as 2026-12-20T00:00:00+01:00; immediately by default."
+    )
+    end: Annotated[_Instant | None, Field(alias="until")] = Field(
+        None, description="End of the freeze, exclusive; by default it lasts until you remove the file."
+    )
+    reason: OrNull[str] = Field("", description="The reason, shown wherever a step waits.")
+    namespaces: OrNull[_Namespaces] = Field((), description="Namespaces to freeze; all by default.")
+    file: Annotated[Derived[str], UNCOMPARED] = ""
+    document: Annotated[Derived[int], UNCOMPARED] = 0
     """The position of the YAML document in `file`, from 1."""
 
     def __post_init__(self) -> None:

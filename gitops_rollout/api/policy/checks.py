@@ -8,16 +8,20 @@ This module only builds queries and descriptions. `checks.metrics` runs and eval
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from enum import StrEnum
 from math import inf, isfinite
+from typing import Annotated, Literal
 
 import promql_parser
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+)
 
-from gitops_rollout.api import json_values
+from gitops_rollout.api.base_model import Duration, WrittenAs
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.api.metrics.engines import TITLES, Engine
+from gitops_rollout.api.metrics.engines import TITLES, Engine, parse_engine
 from gitops_rollout.api.metrics.pod_selectors import (
     QuerySubject,
     escape_label_value,
@@ -36,7 +40,13 @@ from gitops_rollout.api.metrics.presets import (
     Preset,
     token_time_query,
 )
+from gitops_rollout.api.policy.check_limits import Limit, Ratio
+from gitops_rollout.api.policy.fields import (
+    StoredModel,
+    declared_fields,
+)
 from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.api.value_model import Choice, Derived, OrNull
 
 QUERY_LIMIT = 2_000
 _MAX_OPERATORS = 250
@@ -81,34 +91,105 @@ class OnFailure(StrEnum):
     ROLLBACK = "Rollback"
 
 
-@dataclass(frozen=True, slots=True)
-class Check:
+def check_query(query: str) -> str:
+    """Return `query` if it is PromQL with a numeric result; otherwise raise ValueError for the user."""
+    if not query.strip() or len(query) > QUERY_LIMIT:
+        raise ValueError(f"write a PromQL query of at most {QUERY_LIMIT} characters")
+    if sum(map(bool, _OPERATOR.findall(query))) > _MAX_OPERATORS:
+        raise ValueError(f"write a PromQL query of at most {_MAX_OPERATORS} operators and parentheses")
+    unknown = next((name for name in _PLACEHOLDER.findall(query) if name not in PLACEHOLDERS), None)
+    if unknown is not None:
+        known = ", ".join(f"{{{name}}}" for name in PLACEHOLDERS)
+        raise ValueError(f"unknown placeholder {{{unknown[:40]}}}; the placeholders are {known}")
+    # The sample names contain a space, which becomes an escape sequence. That parses only inside quotes, so
+    # an unquoted placeholder is rejected.
+    parsed = _parse_promql(fill_placeholders(query, QuerySubject("a b", "a b", "a b"), 300))
+    while isinstance(parsed, promql_parser.ParenExpr):
+        parsed = parsed.expr
+    if isinstance(parsed, _NON_NUMERIC):
+        raise ValueError(
+            "the query returns a string or a range; write one that returns numbers, such as sum(rate(…))"
+        )
+    return query
+
+
+def _parse_engine(value: object) -> object:
+    engine = parse_engine(value) if isinstance(value, str) else None
+    return engine.value if engine else value
+
+
+_PresetName = Literal["errors", "ttft", "itl", "truncated", "answers", "probe"]
+_EngineName = Annotated[
+    Literal["VLLM", "SGLANG", "DYNAMO", "TRTLLM", "LLAMACPP"],
+    BeforeValidator(_parse_engine),
+    AfterValidator(parse_engine),
+]
+
+
+class Check(StoredModel):
     """One check of a candidate: a preset, a custom query, or an external verdict.
 
     If `engine` is None, it is inferred from the workload. If `warmup` (seconds) or `min_requests` is None,
     its default depends on the soak: the time that the rollout stays at a step.
     """
 
-    name: str
-    query: str | None = None
-    preset: Preset | None = None
-    engine: Engine | None = None
-    maximum: float | None = None
-    minimum: float | None = None
-    no_data: NoData = NoData.HOLD
-    on_failure: OnFailure = OnFailure.HOLD
-    warmup: int | None = None
-    min_requests: int | None = None
-    max_ratio: float | None = None
-    """The highest allowed ratio of the candidate's share of bad requests to stable's."""
-    external: bool = False
-    before_traffic: bool = False
-    """Whether an external check must pass before the candidate gets any traffic."""
-    probe: Probe | None = None
+    name: OrNull[str] = Field("", description="Name of the check; the name of its preset by default.")
+    query: Annotated[str, AfterValidator(check_query)] | None = Field(
+        None,
+        description=(
+            "A PromQL query that returns numbers; {namespace}, {workload}, {revision}, {window}, {pods} and "
+            "{stable} (the matchers of the candidate's and of stable's pods) are filled in."
+        ),
+    )
+    preset: Annotated[Preset | None, WrittenAs(_PresetName | None)] = Field(
+        None,
+        description=(
+            "errors: share of failed requests. ttft: p95 time to first token. itl: p95 inter-token"
+            " latency. truncated: share of answers cut off at the token limit. Defaults: 1%, 2s, 200ms, 5%."
+            " answers: a gross change from stable in how answers end and how long they are."
+            " probe: the same few requests to stable and the candidate, before the candidate gets traffic."
+        ),
+    )
+    engine: Annotated[Engine | None, WrittenAs(_EngineName | None)] = Field(
+        None, description="The engine whose metrics a preset reads; inferred from the workload by default."
+    )
+    maximum: Annotated[Limit | None, Field(alias="max")] = Field(
+        None, description="The highest value that passes."
+    )
+    minimum: Annotated[Limit | None, Field(alias="min")] = Field(
+        None, description="The lowest value that passes."
+    )
+    no_data: OrNull[Choice[NoData]] = Field(
+        NoData.HOLD,
+        description="What missing data means. Hold: wait for data; the check never passes without it.",
+    )
+    on_failure: OrNull[Choice[OnFailure]] = Field(
+        OnFailure.HOLD,
+        description="What a failed check does. Hold (default): wait for a person. Rollback: return to "
+        "stable.",
+    )
+    warmup: Duration | None = Field(None, description="How long metrics are ignored at the start of a step.")
+    min_requests: Annotated[int, Field(ge=0, le=10**12)] | None = Field(
+        None, description="How many requests the candidate must serve before the check has a verdict."
+    )
+    low_traffic: OrNull[Choice[LowTraffic]] = Field(
+        LowTraffic.HOLD,
+        description=(
+            "What a preset does with too few requests for a verdict. Hold (default): wait for more. "
+            "Pass: after a longer soak, pass if they show no fault, and repeat the probe."
+        ),
+    )
+    max_ratio: Ratio | None = Field(
+        None,
+        description="Limit on the candidate's rate of failed, slow or truncated requests, as a multiple "
+        "of stable's.",
+    )
+    external: OrNull[bool] = Field(False, description="Your own evaluation reports the verdict.")
+    before_traffic: OrNull[bool] = Field(
+        False, description="The external check must pass before the candidate gets its first traffic."
+    )
+    probe: Derived[Probe | None] = None
     """Set for the probe, an external check before traffic that the service reports itself."""
-    low_traffic: LowTraffic = LowTraffic.HOLD
-    holds_by_default: bool = field(default=False, compare=False, repr=False)
-    """Whether its document leaves out `onFailure`. Only `validate` reads this, so it is not stored."""
 
     def __post_init__(self) -> None:
         fault = next(self._faults(), "")
@@ -132,7 +213,9 @@ class Check:
 
     def _external_faults(self) -> Iterator[str]:
         allowed = {"name", "external", "beforeTraffic", "noData", "onFailure", "probe"}
-        if extra := [name for name in self.to_json() if name not in allowed]:
+        fields = declared_fields(Check).items()
+        changed = (field.key for attribute, field in fields if getattr(self, attribute) != field.default)
+        if extra := [name for name in changed if name not in allowed]:
             subject = "the probe" if self.probe else "an external check"
             yield f"{subject} reads no metrics; remove {', '.join(extra)}"
 
@@ -159,49 +242,6 @@ class Check:
             yield "answers only compares with stable; write maxRatio, or use the preset truncated"
         if limits != sorted(limits):
             yield "min is above max, so the check can never pass"
-
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        fields: Object = {
-            "name": self.name,
-            "query": self.query,
-            "preset": self.preset and self.preset.value,
-            "engine": self.engine and self.engine.value,
-            "max": self.maximum,
-            "min": self.minimum,
-            "noData": self.no_data.value,
-            "onFailure": self.on_failure.value,
-            "warmup": self.warmup,
-            "minRequests": self.min_requests,
-            "lowTraffic": None if self.low_traffic is LowTraffic.HOLD else self.low_traffic.value,
-            "maxRatio": self.max_ratio,
-            "external": self.external or None,
-            "beforeTraffic": self.before_traffic or None,
-            "probe": self.probe.to_json() if self.probe else None,
-        }
-        return {name: value for name, value in fields.items() if value is not None}
-
-    @classmethod
-    def from_json(cls, value: Json) -> Check:
-        """Parse the output of `to_json`. Raises ValueError if the result is not a valid check."""
-        fields = mapping(value)
-        return cls(
-            name=json_values.text(fields.get("name")),
-            query=json_values.text(fields["query"]) if "query" in fields else None,
-            preset=Preset(json_values.text(fields["preset"])) if "preset" in fields else None,
-            engine=Engine(json_values.text(fields["engine"])) if "engine" in fields else None,
-            maximum=_parse_limit(fields.get("max")),
-            minimum=_parse_limit(fields.get("min")),
-            no_data=NoData(json_values.text(fields.get("noData"))),
-            on_failure=OnFailure(json_values.text(fields.get("onFailure"))),
-            warmup=_parse_count(fields.get("warmup")),
-            min_requests=_parse_count(fields.get("minRequests")),
-            low_traffic=LowTraffic(json_values.text(fields.get("lowTraffic", "Hold"))),
-            max_ratio=_parse_limit(fields.get("maxRatio")),
-            external=fields.get("external") is True,
-            before_traffic=fields.get("beforeTraffic") is True,
-            probe=Probe.from_json(fields["probe"]) if "probe" in fields else None,
-        )
 
 
 def why_engine_unsupported(check: Check, engine: Engine | None) -> str:
@@ -321,28 +361,6 @@ def describe_limits(check: Check) -> str:
     return " and ".join(parts)
 
 
-def check_query(query: str) -> str:
-    """Return `query` if it is PromQL with a numeric result; otherwise raise ValueError for the user."""
-    if not query.strip() or len(query) > QUERY_LIMIT:
-        raise ValueError(f"write a PromQL query of at most {QUERY_LIMIT} characters")
-    if sum(map(bool, _OPERATOR.findall(query))) > _MAX_OPERATORS:
-        raise ValueError(f"write a PromQL query of at most {_MAX_OPERATORS} operators and parentheses")
-    unknown = next((name for name in _PLACEHOLDER.findall(query) if name not in PLACEHOLDERS), None)
-    if unknown is not None:
-        known = ", ".join(f"{{{name}}}" for name in PLACEHOLDERS)
-        raise ValueError(f"unknown placeholder {{{unknown[:40]}}}; the placeholders are {known}")
-    # The sample names contain a space, which becomes an escape sequence. That parses only inside quotes, so
-    # an unquoted placeholder is rejected.
-    parsed = _parse_promql(fill_placeholders(query, QuerySubject("a b", "a b", "a b"), 300))
-    while isinstance(parsed, promql_parser.ParenExpr):
-        parsed = parsed.expr
-    if isinstance(parsed, _NON_NUMERIC):
-        raise ValueError(
-            "the query returns a string or a range; write one that returns numbers, such as sum(rate(…))"
-        )
-    return query
-
-
 _NON_NUMERIC = (promql_parser.StringLiteral, promql_parser.MatrixSelector, promql_parser.SubqueryExpr)
 
 
@@ -388,17 +406,3 @@ def _matchers_for(metric: str, subject: QuerySubject) -> str:
         find_metric_source(subject, None, Engine.DYNAMO) if metric.startswith("dynamo_frontend_") else None
     )
     return source.matchers if source else pod_matchers(subject)
-
-
-def _parse_count(value: Json) -> int | None:
-    if value is None or (isinstance(value, int) and not isinstance(value, bool) and value >= 0):
-        return value
-    raise ValueError("warmup and minRequests must be whole numbers, 0 or more")
-
-
-def _parse_limit(value: Json) -> float | None:
-    if value is None:
-        return None
-    if isinstance(value, bool) or not isinstance(value, int | float) or abs(value) > 1e300:
-        raise ValueError("a limit must be a number")
-    return float(value)

@@ -7,19 +7,19 @@ Rules that a schema cannot express (rising shares, reserved step names) are chec
 from pydantic import BaseModel
 
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence
-from gitops_rollout.api.policy.calendar_schema import FreezeModel
+from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.chart_release_schema import ReleaseSpec
-from gitops_rollout.api.policy.parsing import GROUP
-from gitops_rollout.api.policy.probe_requests import RequestsModel
-from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
+from gitops_rollout.api.policy.parsing import GROUP, RolloutSpec
+from gitops_rollout.api.policy.policy import PolicySpec
+from gitops_rollout.api.policy.probe_requests import RequestsSpec
 from gitops_rollout.api.spelling.choices import choice_pattern
 
 MODELS_BY_KIND: dict[str, type[BaseModel]] = {
-    "RolloutPolicy": PolicyModel,
-    "RevisionRollout": RolloutModel,
-    "Freeze": FreezeModel,
+    "RolloutPolicy": PolicySpec,
+    "RevisionRollout": RolloutSpec,
+    "Freeze": Freeze,
     "ChartRelease": ReleaseSpec,
-    "ProbeRequests": RequestsModel,
+    "ProbeRequests": RequestsSpec,
 }
 _VERSION = "v1alpha1"
 _COPIED_KEYWORDS = (

@@ -9,10 +9,21 @@ step changes. Both are stored in the rollout file, the workload's state on the o
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any
+from typing import Annotated, Any
 
+from pydantic import (
+    BeforeValidator,
+    Field,
+)
+
+from gitops_rollout.api.base_model import WrittenAs
 from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
 from gitops_rollout.api.kind_names import names_kind
+from gitops_rollout.api.policy.fields import (
+    StoredModel,
+)
+from gitops_rollout.api.spelling.numbers import match_percentage
+from gitops_rollout.api.value_model import ValueModel
 
 HTTP_ROUTE, MODEL_ROUTE = "HTTPRoute", "ModelRoute"
 MODEL_ROUTE_GROUP = "networking.serving.volcano.sh"
@@ -46,38 +57,39 @@ class Backend(StrEnum):
     MODEL_SERVER = "ModelServer"
 
 
-@dataclass(frozen=True, slots=True)
-class Traffic:
+def _parse_weight(value: object) -> object:
+    weight = match_percentage(value) if isinstance(value, str) else value
+    if not isinstance(weight, int):
+        raise ValueError("write a whole percentage from 0 to 100, such as 10 or 10%")
+    return weight
+
+
+_Weight = Annotated[int, Field(ge=0, le=100), BeforeValidator(_parse_weight)]
+
+
+class Traffic(StoredModel):
     """The traffic that a step sends to the candidate."""
 
-    header: bool = False
-    """Whether requests with the canary header go to the candidate."""
-    weight: int | None = None
-    """Its percentage of all other requests; None for its share of the replicas, rounded down."""
+    header: bool = Field(False, description="Requests with the canary header reach the candidate.")
+    weight: Annotated[int | None, WrittenAs(_Weight)] = Field(
+        0, description="Percent of all other requests that reach the candidate."
+    )
+    """None stands for its share of the replicas, rounded down. Users get that by leaving out `traffic`."""
 
     def __post_init__(self) -> None:
         if self.weight is not None and not 0 <= self.weight <= 100:
             raise ValueError("a weight must be a percentage from 0 to 100")
 
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        fields: Object = {"header": True} if self.header else {}
-        return fields if self.weight is None else {**fields, "weight": self.weight}
 
-    @classmethod
-    def from_json(cls, value: Json) -> Traffic:
-        """Parse the output of `to_json`. Raises ValueError for a weight out of range."""
-        weight = mapping(value).get("weight")
-        number = weight if isinstance(weight, int) and not isinstance(weight, bool) else None
-        return cls(mapping(value).get("header") is True, number)
+class Header(ValueModel):
+    """An exact header match."""
+
+    name: Annotated[str, Field(pattern=r"^[A-Za-z0-9!#$%&'*+\-.^_`|~]+$", max_length=256)]
+    """It is case-insensitive (RFC 9110); the value is not."""
+    value: Annotated[str, Field(min_length=1, max_length=4096)]
 
 
-@dataclass(frozen=True, slots=True)
-class Header:
-    """An exact header match. The name is case-insensitive (RFC 9110); the value is not."""
-
-    name: str
-    value: str
+DEFAULT_CANARY_HEADER = Header(name="x-canary", value="true")
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,9 +185,10 @@ def _route_fields(route: _Route | Gateway) -> dict[str, Any]:
 
 @dataclass(frozen=True, slots=True)
 class Gateway:
-    """A policy's `gateway` field: the settings of a workload's route, apart from the weights.
+    """The settings of a workload's route, apart from the weights.
 
-    All defaults are applied. This is not the Gateway API's Gateway object; `parents` refers to those.
+    They are resolved from the fields of `gateway_schema` and from the user's routes, pools and pickers.
+    This is not the Gateway API's Gateway object; `parents` refers to those.
     """
 
     parents: tuple[Object, ...]
@@ -192,7 +205,7 @@ class Gateway:
     name: str
     """The name of the generated route."""
     hostnames: tuple[str, ...] = ()
-    header: Header = Header("x-canary", "true")
+    header: Header = DEFAULT_CANARY_HEADER
     """The canary header, which marks a request for the candidate."""
     backend: Backend = Backend.POOL
     port: int | None = None
@@ -342,7 +355,7 @@ class Gateway:
             component=text(fields.get("component")),
             name=text(fields.get("name")),
             hostnames=tuple(map(text, sequence(fields.get("hostnames")))),
-            header=Header(text(header.get("name")), text(header.get("value"))),
+            header=Header(name=text(header.get("name")), value=text(header.get("value"))),
             backend=Backend(text(fields.get("backend"))),
             port=_int_or_none(fields.get("targetPort")),
             picker=Picker.from_json(picker) if picker else None,

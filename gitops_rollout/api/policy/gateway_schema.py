@@ -1,4 +1,4 @@
-"""Validate the traffic fields of a policy: `gateway`, `adopt` and a step's `traffic`.
+"""The route fields of a RevisionRollout, `route`, `gateway` and `adopt`, which resolve to a `Gateway`.
 
 An endpoint picker chooses the pod for each request to an InferencePool; both are defined by the Gateway API
 Inference Extension (GAIE). Class docstrings and field descriptions are copied into the CRDs.
@@ -18,11 +18,9 @@ from gitops_rollout.api.policy.gateway import (
     Backend,
     Header,
     Picker,
-    Traffic,
     parse_route_reference,
 )
 from gitops_rollout.api.spelling.choices import match_choice
-from gitops_rollout.api.spelling.numbers import match_percentage
 
 Name = Annotated[str, Field(min_length=1, max_length=253)]
 Port = Annotated[int, Field(ge=1, le=65535)]
@@ -47,29 +45,6 @@ def _check_route_references(value: object) -> object:
 RouteReferences = Annotated[
     str | list[str], BeforeValidator(_check_route_references), WithJsonSchema(ANY_FORM)
 ]
-
-
-def _parse_weight(value: object) -> object:
-    weight = match_percentage(value) if isinstance(value, str) else value
-    if not isinstance(weight, int):
-        raise ValueError("write a whole percentage from 0 to 100, such as 10 or 10%")
-    return weight
-
-
-class TrafficModel(DocumentModel):
-    """The traffic that a step sends to the candidate."""
-
-    header: bool = Field(False, description="Requests with the canary header reach the candidate.")
-    weight: Annotated[int, Field(ge=0, le=100), BeforeValidator(_parse_weight)] = Field(
-        0, description="Percent of all other requests that reach the candidate."
-    )
-
-
-class HeaderModel(DocumentModel):
-    """An exact header match."""
-
-    name: Annotated[str, Field(pattern=r"^[A-Za-z0-9!#$%&'*+\-.^_`|~]+$", max_length=256)]
-    value: Annotated[str, Field(min_length=1, max_length=4096)]
 
 
 class PickerModel(DocumentModel):
@@ -138,7 +113,7 @@ class GatewayModel(DocumentModel):
     matches: Annotated[list[Opaque], Field(min_length=1)] | None = Field(
         None, description="Which requests this workload serves, as in an HTTPRoute; all by default."
     )
-    canary_header: HeaderModel | None = Field(
+    canary_header: Header | None = Field(
         None, description="The header that sends a request to the candidate."
     )
     component: Name | None = Field(
@@ -176,14 +151,6 @@ class AdoptModel(DocumentModel):
     revision_label: LabelModel | None = Field(
         None, description="A label that all pods of the first revision carry and no later one does."
     )
-
-
-def traffic_from_model(model: TrafficModel | None) -> Traffic | None:
-    return None if model is None else Traffic(model.header, model.weight)
-
-
-def header_from_model(model: HeaderModel) -> Header:
-    return Header(model.name, model.value)
 
 
 def picker_from_model(model: PickerModel) -> Picker:

@@ -24,29 +24,31 @@ from gitops_rollout.api.policy.parsing import (
 from gitops_rollout.api.policy.policy import (
     COUNTS_NEED_REPLICAS,
     DOCUMENT_FIELDS,
+    STEP_ALL,
     Deletion,
     GateMode,
     Policy,
-    PolicyFields,
+    PolicySpec,
     Proof,
     ReplicasFrom,
     Step,
 )
 from gitops_rollout.api.policy.router_settings import RouterSettings
-from gitops_rollout.api.policy.soak import AUTO, full_length
+from gitops_rollout.api.policy.soak import full_length
 from gitops_rollout.api.policy.strategy import STOP_FIRST, Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
 
-type Level = tuple[str, PolicyFields]
+type Level = tuple[str, PolicySpec]
 """One level of precedence: a description of the document, and the fields that it sets."""
 PolicyDocument = RolloutPolicy | RevisionRollout
 LAST_POLICY_STAYS = "the last accepted policy stays in effect. If there is none, no rollout advances"
 _FALLBACK = "built-in, because the documents conflict"
 _EXPLAINED_FIELDS = reorder(
     DOCUMENT_FIELDS,
-    first="steps soak gate checks proof strategy renames_graph capacity release_groups contracts retire_delay"
-    " parking router_policy suspend deletion revision_history_limit rollback_window failure_threshold",
+    first="steps soak default_gate default_checks proof strategy renames capacity release_groups contracts "
+    "retire_delay parking router_policy suspend deletion revision_history_limit rollback_window "
+    "failure_threshold on_new_revision replicas_from timeouts windows",
 )
 
 
@@ -124,7 +126,7 @@ def merge_policy(selection: PolicySelection, policies: Mapping[str, RolloutPolic
             problems.append(
                 _unknown_policy_problem(selection, path, f"RolloutPolicy {name} ({selected_by}) {reason}")
             )
-    return _merge_levels([*levels, _OBSERVED] if selection.observed else levels, tuple(problems))
+    return _merge_levels(levels, tuple(problems), observed=selection.observed)
 
 
 def select_documents(
@@ -139,10 +141,7 @@ def select_documents(
 def merge_documents(documents: Iterable[PolicyDocument], *, observed: bool) -> MergedPolicy:
     """Merge the valid documents among those of `select_documents`."""
     levels = [(document.name, document.fields) for document in documents if document.fields is not None]
-    return _merge_levels([*levels, _OBSERVED] if observed else levels, ())
-
-
-_OBSERVED: Level = ("the pipeline observes its cluster", PolicyFields(proof=Proof.CLUSTER))
+    return _merge_levels(levels, (), observed=observed)
 
 
 def _referenced_policies(
@@ -173,34 +172,42 @@ def _unknown_policy_problem(selection: PolicySelection, path: str, reason: str) 
     return Problem(file=selection.file, path=path, code="POLICY_UNKNOWN", message=message)
 
 
-def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...]) -> MergedPolicy:
+def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...], *, observed: bool) -> MergedPolicy:
     """Take each field from the first level that sets it, and fall back to safe values if the result
     conflicts.
     """
     values: dict[str, Any] = {attribute: field.default for attribute, field in DOCUMENT_FIELDS.items()}
     origins = dict(_BUILT_IN_ORIGINS)
+    written: set[str] = set()
+
+    def assign(attribute: str, value: object, origin: str) -> None:
+        values[attribute], origins[attribute] = value, _explain(attribute, value, origin)
+        written.discard(attribute)
+
+    if observed:
+        assign("proof", Proof.CLUSTER, "the pipeline observes its cluster")
     for origin, level in reversed(levels):
-        for attribute in DOCUMENT_FIELDS:
-            if (value := getattr(level, attribute)) is not None:
-                values[attribute], origins[attribute] = value, _explain(attribute, value, origin)
+        for attribute in level.model_fields_set & DOCUMENT_FIELDS.keys():
+            assign(attribute, getattr(level, attribute), origin)
+            written.add(attribute)
     faults = tuple(_contradictions(_build_steps(values), values))
     if faults:
-        for attribute in ("steps", "gate", "deletion", "router_policy"):
+        for attribute in ("steps", "default_gate", "deletion", "router_policy"):
             default = DOCUMENT_FIELDS[attribute].default
             if values[attribute] not in (default, Deletion.KEEP):  # Keep is safer than the default
-                values[attribute], origins[attribute] = default, _explain(attribute, default, _FALLBACK)
+                assign(attribute, default, _FALLBACK)
+        if any(step.model_fields_set - STEP_ALL.model_fields_set for step in values["steps"]):
+            assign("steps", (STEP_ALL,), _FALLBACK)  # it equals the default, but would not inherit like it
     if values["strategy"] is Strategy.RECREATE:
-        values["capacity"] = STOP_FIRST
-        origins["capacity"] = _explain("capacity", STOP_FIRST, "strategy: Recreate")
+        assign("capacity", STOP_FIRST, "strategy: Recreate")
     values["steps"] = _build_steps(values)
     values["soak"] = full_length(values["soak"])
-    del values["gate"], values["checks"]
-    return MergedPolicy(Policy(**values), tuple(origins.values()), (*problems, *faults))
+    return MergedPolicy(Policy.assemble(values, written), tuple(origins.values()), (*problems, *faults))
 
 
 def _explain(attribute: str, value: object, origin: str) -> FieldOrigin:
     field = DOCUMENT_FIELDS[attribute]
-    return FieldOrigin(field.name, field.codec.show(value), origin)
+    return FieldOrigin(field.key, field.codec.show(value), origin)
 
 
 _BUILT_IN_ORIGINS = {
@@ -240,21 +247,5 @@ _ROUTERS_NEED_CLUSTER = (
 
 
 def _build_steps(values: Mapping[str, Any]) -> tuple[Step, ...]:
-    """Build the steps, taking an omitted soak, gate or checks from the policy's `values`."""
-    steps = []
-    for step in values["steps"]:
-        soak = values["soak"] if step.soak is None else step.soak
-        gate = values["gate"] if step.gate is None else step.gate
-        checks = values["checks"] if step.checks is None else step.checks
-        steps.append(
-            Step(
-                step.name,
-                step.replicas,
-                full_length(soak),
-                gate,
-                step.traffic,
-                checks,
-                has_auto_soak=soak == AUTO,
-            )
-        )
-    return tuple(steps)
+    inherited = values["soak"], values["default_gate"], values["default_checks"]
+    return tuple(step.inherit(*inherited) for step in values["steps"])

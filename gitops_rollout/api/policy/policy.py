@@ -1,43 +1,48 @@
-"""The effective rollout policy of one workload: its steps, gates, soak times and timeouts.
+"""The fields of a rollout policy: its steps, gates, soak times and timeouts.
 
-A `Policy` has every default applied; `merge_policy` builds it from the documents that users write. It is also
-stored in the rollout file, the workload's state on the output branch, so the last valid policy stays in force
-if those documents become invalid. The built-in policy has a single step, `all`.
+Each is declared once, in `_SharedFields` or `GraphFields`. A `PolicySpec` holds the fields of one document,
+and its `model_fields_set` names those that are written. `merge_policy` combines the documents into the
+effective `Policy` of a workload. That is also stored in the rollout file, the workload's state on the output
+branch, so the last valid policy stays in force if those documents become invalid.
+
+Field descriptions, and the docstrings of the models that users write, are copied into the CRDs.
 """
 
-# ruff: noqa: RUF009  # `declare` returns a dataclass field
-
-import dataclasses
-import json
-from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
-from functools import lru_cache
+from typing import Annotated, Any, Self
 
-from gitops_rollout.api.duration import format_duration, parse_duration
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from pydantic import (
+    BeforeValidator,
+    Field,
+    NonNegativeInt,
+    WithJsonSchema,
+    model_validator,
+)
+
+from gitops_rollout.api.base_model import ANY_FORM, Duration, WrittenAs
+from gitops_rollout.api.duration import format_duration
+from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.policy.calendar import Window
+from gitops_rollout.api.policy.check_entries import CheckEntry
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.fields import (
     DURATION,
-    FLAG,
-    NUMBER,
-    Codec,
-    Field,
+    Accepted,
     Fields,
+    Ranking,
+    Shown,
+    StoredAs,
+    StoredModel,
     Weaker,
-    choice_of,
-    declare,
     declared_fields,
     dump_fields,
-    list_of,
-    load_fields,
-    object_of,
     reorder,
 )
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
-from gitops_rollout.api.policy.soak import AUTO, SHORTEST_AUTO_SECONDS, SOAK_CODEC, WrittenSoak
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
+from gitops_rollout.api.policy.soak import AUTO, SHORTEST_AUTO_SECONDS, Soak, WrittenSoak, full_length
 from gitops_rollout.api.policy.steps import Share, step_faults
 from gitops_rollout.api.policy.strategy import (
     UNLIMITED,
@@ -47,6 +52,7 @@ from gitops_rollout.api.policy.strategy import (
     Strategy,
     is_parallel,
 )
+from gitops_rollout.api.value_model import UNCOMPARED, Choice, Derived, Items, OrNull, from_list
 
 
 class GateMode(StrEnum):
@@ -99,20 +105,57 @@ class ReplicasFrom(StrEnum):
     CLUSTER = "Cluster"
 
 
-@dataclass(frozen=True, slots=True)
-class Step:
-    """One step of a rollout: the replicas and traffic that the candidate gets once its gate is approved."""
+def _parse_share(value: Json) -> Share:
+    return Share.parse(value)
 
-    name: str
-    replicas: Share
-    soak: int = 0
+
+_Replicas = Annotated[
+    Share, BeforeValidator(_parse_share), WithJsonSchema({"x-kubernetes-int-or-string": True})
+]
+
+
+class Step(StoredModel):
+    """One step in its long form."""
+
+    replicas: _Replicas = Field(
+        description="How much of the workload runs the candidate: a count or a percentage."
+    )
+    name: OrNull[str] = Field("", description="Name of the step's gate; derived from its value by default.")
+    soak: Annotated[int, WrittenAs(Soak | None), DURATION] = Field(
+        0, description="Minimum time that the candidate stays at this step, or Auto."
+    )
     """Seconds to stay at this step after it is confirmed to have taken effect."""
-    gate: GateMode = GateMode.MERGE
-    traffic: Traffic | None = None
-    """The candidate's traffic; None if the workload has no route."""
-    checks: tuple[Check, ...] = ()
-    has_auto_soak: bool = False
+    has_auto_soak: Annotated[Derived[bool], StoredAs("autoSoak")] = False
     """Whether the soak may end before `soak` has passed, once every check is clear."""
+    gate: OrNull[Choice[GateMode]] = Field(
+        GateMode.MERGE,
+        description=(
+            "Merge: a person merges the step's pull request. Once: one merge approves all steps with this "
+            "value. Automatic: the step is taken once its proofs and checks pass."
+        ),
+    )
+    traffic: Traffic | None = Field(
+        None,
+        description=(
+            "The candidate's traffic: {header, weight}; by default, the weight equals its percentage of the "
+            "replicas. Needs a route."
+        ),
+    )
+    """None if the workload has no route."""
+    checks: OrNull[Items[CheckEntry]] = Field((), description="Metric checks of this step.")
+
+    @model_validator(mode="after")
+    def _resolve(self) -> Self:
+        name = self.name if self.is_written("name") else self.replicas.step_name
+        return self.with_derived(name=name, **_soak_fields(self.soak))
+
+    def inherit(self, soak: WrittenSoak, gate: GateMode, checks: tuple[Check, ...]) -> Self:
+        """Return the step with its policy's soak, gate and checks, where it writes none of its own."""
+        return self.with_derived(
+            **_soak_fields(self.written_soak if self.is_written("soak") else soak),
+            gate=self.gate if self.is_written("gate") else gate,
+            checks=self.checks if self.is_written("checks") else checks,
+        )
 
     @property
     def written_soak(self) -> WrittenSoak:
@@ -128,64 +171,48 @@ class Step:
         return self.has_auto_soak and proof is Proof.CLUSTER and bool(presets) and all(presets)
 
 
-def _step_to_json(step: Step) -> Json:
-    return {
-        "name": step.name,
-        "replicas": step.replicas.yaml_value,
-        "soak": format_duration(step.soak),
-        **({"autoSoak": True} if step.has_auto_soak else {}),
-        "gate": step.gate.value,
-        **({"traffic": step.traffic.to_json()} if step.traffic is not None else {}),
-        **({"checks": [check.to_json() for check in step.checks]} if step.checks else {}),
-    }
+def _soak_fields(soak: WrittenSoak) -> dict[str, object]:
+    return {"soak": full_length(soak), "has_auto_soak": soak == AUTO}
 
 
-def _step_from_json(value: Json) -> Step:
-    fields = mapping(value)
-    return Step(
-        name=text(fields.get("name")),
-        replicas=Share.parse(fields.get("replicas")),
-        soak=parse_duration(text(fields.get("soak"))),
-        gate=GateMode(text(fields.get("gate"))),
-        traffic=Traffic.from_json(fields["traffic"]) if "traffic" in fields else None,
-        checks=tuple(map(Check.from_json, sequence(fields.get("checks")))),
-        has_auto_soak=fields.get("autoSoak") is True,
+def _expand_short_step(value: object) -> object:
+    return value if isinstance(value, dict) else {"replicas": value}
+
+
+_StepEntry = Annotated[
+    Step,
+    BeforeValidator(_expand_short_step),
+    WithJsonSchema({"description": "A count (1), a percentage (25%), or its long form.", **ANY_FORM}),
+]
+
+_Time = Annotated[OrNull[Duration], DURATION]
+
+
+class Timeouts(StoredModel):
+    """How long to wait for the cluster. After its timeout, a rollback continues without confirmation."""
+
+    drain: Annotated[_Time, Weaker.LOWER] = Field(
+        600, description="Longest wait between removing traffic and removing pods."
     )
-
-
-@dataclass(frozen=True, slots=True)
-class Timeouts:
-    """Waiting times, in seconds.
-
-    A rollback continues unconfirmed after its timeout, because a broken cluster may never confirm it.
+    rollback: Annotated[_Time, Weaker.NEVER] = Field(
+        600, description="Longest wait between restoring stable's pods and returning its traffic."
+    )
+    progress: Annotated[_Time, Weaker.HIGHER] = Field(
+        3600, description="How long a rollout may make no progress; 1h by default."
+    )
+    settle: Annotated[_Time, Weaker.LOWER] = Field(
+        10,
+        description=(
+            "Minimum time between a rollout's last commit and its next automatic advance or start of"
+            " a soak; 10s by default."
+        ),
+    )
+    """This limits the rate of commits when observations flap. While a revision drains, its metrics of
+    requests in flight are also ignored for this long.
     """
-
-    drain: int = declare("drain", 600, DURATION, Weaker.LOWER, required=True)
-    """Longest wait between the commit that removes a revision's traffic and the removal of its pods."""
-    rollback: int = declare("rollback", 600, DURATION, Weaker.NEVER, required=True)
-    """Longest wait between the commit that restores stable's pods and the return of its traffic."""
-    progress: int = declare("progress", 3600, DURATION, Weaker.HIGHER)
-    """How long a rollout may make no progress before it is reported as blocked."""
-    settle: int = declare("settle", 10, DURATION, Weaker.LOWER)
-    """The minimum time between the rollout's last commit and its next automatic advance or start of a soak.
-
-    This limits the rate of commits when observations flap. While a revision drains, its metrics of requests
-    in flight are also ignored for this long.
-    """
-    written: frozenset[str] = dataclasses.field(default=frozenset(), compare=False, repr=False)
-    """The timeouts that the source spells out, even with their default values. This is not stored."""
-
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        return dump_fields(TIMEOUT_FIELDS, self)
-
-    @classmethod
-    def from_json(cls, value: Json) -> Timeouts:
-        """Parse the output of `to_json`. Raises ValueError for a missing or invalid duration."""
-        return cls(**load_fields(TIMEOUT_FIELDS, mapping(value)))
 
     def __str__(self) -> str:
-        named = ((field.name, getattr(self, attribute)) for attribute, field in TIMEOUT_FIELDS.items())
+        named = ((field.key, getattr(self, attribute)) for attribute, field in TIMEOUT_FIELDS.items())
         return ", ".join(f"{name} {format_duration(value)}" for name, value in named)
 
 
@@ -193,72 +220,192 @@ TIMEOUT_FIELDS = declared_fields(Timeouts)
 FAILURE_THRESHOLD = 3
 MAX_FORMER_STABLES = 10
 """How many former stable revisions a rollout file lists, which bounds `rollbackWindow`."""
-RENAMES_GRAPH = "Accepted"
-"""The value of `renamesGraph` in YAML that sets `Policy.renames_graph`."""
 COUNTS_NEED_REPLICAS = "steps cannot be counts when the cluster owns the replicas; write percentages"
-STEP_ALL = Step("all", Share(100, percent=True))
-
-_PROOFS = (Proof.MANUAL, Proof.CLUSTER)
-_DELETIONS = (Deletion.AUTOMATIC, Deletion.GATE, Deletion.KEEP)
-_CLEANUPS = (Cleanup.DEADLINE, Cleanup.MERGE)
-_STEPS = list_of(Codec(_step_to_json, _step_from_json, lambda step: f"{step.name}: {step.replicas}"))
-_CHECKS = list_of(Codec(Check.to_json, Check.from_json, lambda check: check.name))
-_WINDOWS = list_of(object_of(Window), shown_empty="always")
-_STRATEGY = replace(choice_of(Strategy), show=lambda strategy: str(strategy or "the kind's default"))
-_RENAMES = Codec(
-    dump=lambda accepted: RENAMES_GRAPH if accepted else None,
-    load=lambda stored: stored == RENAMES_GRAPH,
-    show=lambda accepted: RENAMES_GRAPH if accepted else "not accepted",
-)
+STEP_ALL = Step(name="all", replicas=Share(100, percent=True))
 
 
-@dataclass(frozen=True, slots=True)
-class Policy:
-    """The policy of one workload, with every default applied."""
+_Windows = Annotated[tuple[Window, ...], from_list(min_length=1)]
+_ReleaseGroups = Annotated[tuple[ReleaseGroup, ...], from_list(min_length=1)]
+_Contracts = Annotated[tuple[Contract, ...], from_list(min_length=1)]
 
-    steps: tuple[Step, ...] = declare("steps", (STEP_ALL,), _STEPS, Weaker.CUSTOM, required=True)
-    soak: int = declare("soak", 0, DURATION, Weaker.NEVER, required=True)
-    """The soak, in seconds, of steps that set none. A shorter one is reported as a weakening of the steps."""
-    proof: Proof = declare("proof", Proof.MANUAL, choice_of(Proof), _PROOFS, required=True)
-    suspend: bool = declare("suspend", False, FLAG, Weaker.NEVER, required=True)
-    """Whether the rollout is paused: no gate is opened and no step is taken."""
-    deletion: Deletion = declare("deletion", Deletion.GATE, choice_of(Deletion), _DELETIONS, required=True)
-    revision_history_limit: int = declare("revisionHistoryLimit", 10, NUMBER, Weaker.NEVER, required=True)
-    rollback_window: int = declare("rollbackWindow", 3, NUMBER, Weaker.HIGHER)
-    """How many former stable revisions can be restored through one gate. Older ones need two.
 
-    Neither kind of rollback soaks.
+def _show_steps(steps: tuple[Step, ...]) -> str:
+    return ", ".join(f"{step.name}: {step.replicas}" for step in steps)
+
+
+def _show_checks(checks: tuple[Check, ...]) -> str:
+    return ", ".join(check.name for check in checks) or "none"
+
+
+class _SharedFields(StoredModel):
+    """The fields that a RolloutPolicy can set for many workloads."""
+
+    steps: Annotated[OrNull[Items[_StepEntry]], Weaker.CUSTOM, Shown(_show_steps)] = Field(
+        (STEP_ALL,),
+        description=(
+            "The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, "
+            "soak, gate}. Each step is larger than the one before, and the last is 100%. By default there "
+            "is one step, named all."
+        ),
+    )
+    soak: Annotated[OrNull[Soak], Weaker.NEVER] = Field(
+        0, description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early."
+    )
+    """A `Policy` has it in seconds. A shorter one is reported as a weakening of the steps."""
+    default_gate: Annotated[OrNull[Choice[GateMode]], Field(alias="gate"), UNCOMPARED] = Field(
+        GateMode.MERGE,
+        description="Default gate of the steps. Once and Automatic are refused under Manual proof.",
+    )
+    """Merging hands this and `default_checks` to the steps, and only they are stored."""
+    cleanup: Annotated[OrNull[Choice[Cleanup]], Ranking((Cleanup.DEADLINE, Cleanup.MERGE))] = Field(
+        Cleanup.MERGE,
+        description=(
+            "Parallel with a route, under Manual proof. Deadline: the gates that only remove unused pods and "
+            "objects pass after timeouts.drain, without a merge."
+        ),
+    )
+    proof: Annotated[OrNull[Choice[Proof]], Ranking((Proof.MANUAL, Proof.CLUSTER))] = Field(
+        Proof.MANUAL,
+        description=(
+            "How a step is confirmed. Manual: merging the next gate confirms it. Cluster: the service "
+            "observes the cluster."
+        ),
+    )
+    strategy: Annotated[
+        Choice[Strategy] | None, Weaker.NEVER, Shown(lambda strategy: str(strategy or "the kind's default"))
+    ] = Field(
+        None,
+        description=(
+            "InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step "
+            "lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates "
+            "everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an "
+            "older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods "
+            "stop before the new ones start."
+        ),
+    )
+    renames: Annotated[Accepted, StoredAs("renamesGraph"), Weaker.NEVER] = Field(
+        False, description="Parallel: accept that no object has the workload's own name after a rollout."
+    )
+    old_renames: Annotated[Accepted, Field(alias="renamesGraph"), UNCOMPARED] = Field(
+        False, description="An older spelling of renames."
+    )
+    """Validation moves it into `renames`."""
+    capacity: Annotated[OrNull[Capacity], Weaker.CUSTOM] = Field(
+        UNLIMITED,
+        description="Capacity limits for both revisions together: {maxSurge: 25%, maxUnavailable: 0}.",
+    )
+    retire_delay: Annotated[_Time, Weaker.LOWER] = Field(
+        0, description="Parallel: how long a drained object stays warm; 0 by default."
+    )
+    parking: Annotated[OrNull[bool], Weaker.REMOVED] = Field(
+        False,
+        description=(
+            "Write partition 100% between rollouts, so that an upgrade of Kthena restarts nothing. It is "
+            "refused on Kthena v0.4 and under RoleRollingUpdate."
+        ),
+    )
+    suspend: Annotated[OrNull[bool], Weaker.NEVER] = Field(
+        False, description="Pause rollouts: no gate is opened and no step is taken."
+    )
+    deletion: Annotated[
+        OrNull[Choice[Deletion]], Ranking((Deletion.AUTOMATIC, Deletion.GATE, Deletion.KEEP))
+    ] = Field(
+        Deletion.GATE,
+        description="What happens to a workload whose spec is gone. Automatic is refused under Manual proof.",
+    )
+    revision_history_limit: Annotated[OrNull[NonNegativeInt], Weaker.NEVER] = Field(
+        10, description="How many unused revisions to keep; 10 by default."
+    )
+    failure_threshold: Annotated[OrNull[Annotated[int, Field(ge=1)]], Weaker.HIGHER] = Field(
+        FAILURE_THRESHOLD,
+        description=(
+            "Cluster proof: the number of restarts of one container, or losses of readiness within"
+            " an hour, that roll the candidate back; 3 by default."
+        ),
+    )
+    rollback_window: Annotated[OrNull[NonNegativeInt], Weaker.HIGHER] = Field(
+        3, description="How many earlier stable revisions a rollback can restore with one gate; 3 by default."
+    )
+    """Older revisions need two gates. Neither kind of rollback soaks."""
+    on_new_revision: Annotated[OrNull[Choice[OnNewRevision]], Weaker.NEVER] = Field(
+        OnNewRevision.REPLACE,
+        description=(
+            "What a new revision does during a rollout. Replace: it takes the candidate's place. Wait: it "
+            "waits until the rollout ends."
+        ),
+    )
+    replicas_from: Annotated[OrNull[Choice[ReplicasFrom]], Weaker.NEVER] = Field(
+        ReplicasFrom.SOURCE,
+        description=(
+            "Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps "
+            "must then be percentages."
+        ),
+    )
+    default_checks: Annotated[
+        OrNull[Items[CheckEntry]], Field(alias="checks"), UNCOMPARED, Shown(_show_checks)
+    ] = Field(
+        (),
+        description=(
+            "Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. "
+            "Gates show the queries."
+        ),
+    )
+    windows: Annotated[
+        OrNull[_Windows], Weaker.CUSTOM, Shown(lambda windows: ", ".join(map(str, windows)) or "always")
+    ] = Field((), description="When rollouts may advance; always by default. Rollbacks never wait.")
+    timeouts: Annotated[OrNull[Timeouts], Weaker.CUSTOM] = Field(
+        Timeouts(), description="How long to wait: {drain: 10m, rollback: 10m, progress: 1h, settle: 10s}."
+    )
+
+
+class GraphFields(StoredModel):
+    """The fields about the components of a graph, which only a RevisionRollout can set."""
+
+    release_groups: Annotated[OrNull[_ReleaseGroups], Weaker.NEVER] = Field(
+        (), description="Components of a graph that serve a request in one revision."
+    )
+    contracts: Annotated[OrNull[_Contracts], Field(alias="compatibility"), Weaker.NEVER] = Field(
+        (), description="Which components may serve a request in two revisions, and by what contract."
+    )
+    router_policy: Annotated[OrNull[RouterSettings], Weaker.NEVER] = Field(
+        ISOLATION,
+        description=(
+            "How a graph's routers select workers; {mode: Isolation} by default. Mode ManagementAPI is "
+            "experimental."
+        ),
+    )
+
+
+class PolicySpec(_SharedFields):
+    """How a new revision is rolled out, step by step."""
+
+    def model_post_init(self, context: Any, /) -> None:
+        super().model_post_init(context)
+        if self.old_renames:
+            vars(self).update(renames=True, old_renames=False)
+            self.model_fields_set.remove("old_renames")
+            self.model_fields_set.add("renames")
+
+    def __repr_args__(self) -> Iterator[tuple[str, Any]]:
+        """Yield the written fields. Equality and caches must tell a written default from an omitted field."""
+        yield from (item for item in super().__repr_args__() if item[0] in self.model_fields_set)
+        yield "written_in_steps", [sorted(step.model_fields_set - {"name"}) for step in self.steps]
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, PolicySpec) and [*self.__repr_args__()] == [*other.__repr_args__()]
+
+    def __hash__(self) -> int:
+        return hash(self.steps)
+
+
+class Policy(GraphFields, _SharedFields):
+    """The effective policy of one workload. `model_fields_set` names the fields that its documents write.
+
+    A policy that is read from the rollout file has no written fields.
     """
-    on_new_revision: OnNewRevision = declare(
-        "onNewRevision", OnNewRevision.REPLACE, choice_of(OnNewRevision, if_empty="Replace"), Weaker.NEVER
-    )
-    replicas_from: ReplicasFrom = declare(
-        "replicasFrom", ReplicasFrom.SOURCE, choice_of(ReplicasFrom, if_empty="Source"), Weaker.NEVER
-    )
-    gateway: Gateway | None = declare("gateway", None, object_of(Gateway), Weaker.CUSTOM)
+
+    gateway: Annotated[Derived[Gateway | None], Weaker.CUSTOM] = None
     """The settings of the workload's route. If set, steps move traffic as well as replicas."""
-    timeouts: Timeouts = declare("timeouts", Timeouts(), object_of(Timeouts), Weaker.CUSTOM)
-    windows: tuple[Window, ...] = declare("windows", (), _WINDOWS, Weaker.CUSTOM)
-    """When the rollout may advance; at any time if empty."""
-    strategy: Strategy | None = declare("strategy", None, _STRATEGY, Weaker.NEVER)
-    """None selects the default strategy of the workload's kind."""
-    renames_graph: bool = declare("renamesGraph", False, _RENAMES, Weaker.NEVER)
-    """The user has accepted that under the Parallel strategy no object keeps the workload's name."""
-    capacity: Capacity = declare("capacity", UNLIMITED, object_of(Capacity), Weaker.CUSTOM)
-    release_groups: tuple[ReleaseGroup, ...] = declare(
-        "releaseGroups", (), list_of(object_of(ReleaseGroup)), Weaker.NEVER
-    )
-    contracts: tuple[Contract, ...] = declare("compatibility", (), list_of(object_of(Contract)), Weaker.NEVER)
-    retire_delay: int = declare("retireDelay", 0, DURATION, Weaker.LOWER)
-    """Seconds to keep a drained object running before it is removed."""
-    parking: bool = declare("parking", False, FLAG, Weaker.REMOVED)
-    """Publish partition 100% between rollouts, so that upgrading the Kthena controller restarts no pod."""
-    router_policy: RouterSettings = declare(
-        "routerPolicy", ISOLATION, object_of(RouterSettings), Weaker.NEVER
-    )
-    failure_threshold: int = declare("failureThreshold", FAILURE_THRESHOLD, NUMBER, Weaker.HIGHER)
-    """The number of container restarts, or losses of readiness, that roll a candidate back."""
-    cleanup: Cleanup = declare("cleanup", Cleanup.MERGE, choice_of(Cleanup), _CLEANUPS)
 
     def __post_init__(self) -> None:
         fault = next(step_faults((step.name, step.replicas) for step in self.steps), None)
@@ -293,7 +440,7 @@ class Policy:
         """Return whether the policy uses a feature that not every kind or workload supports."""
         multi_revision_settings = (
             self.strategy,
-            self.renames_graph,
+            self.renames,
             self.release_groups,
             self.contracts,
             self.retire_delay,
@@ -312,82 +459,24 @@ class Policy:
         return {group.name: frozenset(group.components) for group in self.release_groups} or declared
 
     def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        return dump_fields(POLICY_FIELDS, self)
+        return SHORT_POLICY.shorten(dump_fields(POLICY_FIELDS, self))
 
     @classmethod
-    def from_json(cls, value: Json) -> Policy:
-        """Parse the output of `to_json`.
-
-        Raises ValueError if a required field (steps, soak, proof, suspend, deletion, revisionHistoryLimit) is
-        missing or invalid. Optional fields are checked less strictly: some, such as `rollbackWindow` and
-        `parking`, fall back to their defaults if they have the wrong type.
-
-        Results are cached, because a pass reads the same policy many times.
-        """
-        return _parse_cached(json.dumps(value))
-
-
-@lru_cache(maxsize=256)
-def _parse_cached(serialized: str) -> Policy:
-    stored = mapping(json.loads(serialized))
-    if type(stored.get("revisionHistoryLimit")) is not int or type(stored.get("suspend")) is not bool:
-        raise ValueError("a recorded policy must have a revisionHistoryLimit (number) and suspend (boolean)")
-    return Policy(**load_fields(POLICY_FIELDS, stored))
-
-
-@dataclass(frozen=True, slots=True)
-class StepFields:
-    """A step as the user wrote it. If `soak`, `gate` or `checks` is None, the policy's value applies."""
-
-    name: str
-    replicas: Share
-    soak: WrittenSoak | None = None
-    gate: GateMode | None = None
-    traffic: Traffic | None = None
-    checks: tuple[Check, ...] | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class PolicyFields:
-    """The policy fields that one document sets. None means that it omits the field."""
-
-    steps: tuple[StepFields, ...] | None = None
-    soak: WrittenSoak | None = None
-    gate: GateMode | None = None
-    proof: Proof | None = None
-    suspend: bool | None = None
-    deletion: Deletion | None = None
-    revision_history_limit: int | None = None
-    rollback_window: int | None = None
-    on_new_revision: OnNewRevision | None = None
-    replicas_from: ReplicasFrom | None = None
-    timeouts: Timeouts | None = None
-    windows: tuple[Window, ...] | None = None
-    checks: tuple[Check, ...] | None = None
-    strategy: Strategy | None = None
-    renames_graph: bool | None = None
-    capacity: Capacity | None = None
-    release_groups: tuple[ReleaseGroup, ...] | None = None
-    contracts: tuple[Contract, ...] | None = None
-    retire_delay: int | None = None
-    parking: bool | None = None
-    router_policy: RouterSettings | None = None
-    failure_threshold: int | None = None
-    cleanup: Cleanup | None = None
+    def from_json(cls, value: Json) -> Self:
+        return super().from_json(SHORT_POLICY.expand(mapping(value)))
 
 
 BUILT_IN_POLICY = Policy()
 POLICY_FIELDS = reorder(
-    declared_fields(Policy),
-    first="steps soak proof suspend deletion revision_history_limit on_new_revision replicas_from",
+    {attribute: field for attribute, field in declared_fields(Policy).items() if field.is_stored},
+    first="steps soak proof suspend deletion revision_history_limit on_new_revision replicas_from "
+    "rollback_window gateway timeouts windows strategy renames capacity release_groups contracts "
+    "retire_delay parking router_policy failure_threshold",
 )
-"""The fields of `Policy`, in the order of the rollout file."""
+"""The stored fields of `Policy`, in the order in which differences are reported."""
 DOCUMENT_FIELDS: Fields = {
-    **{attribute: field for attribute, field in POLICY_FIELDS.items() if attribute != "gateway"},
-    "steps": replace(POLICY_FIELDS["steps"], default=(StepFields(STEP_ALL.name, STEP_ALL.replicas),)),
-    "soak": replace(POLICY_FIELDS["soak"], codec=SOAK_CODEC),
-    "gate": Field("gate", GateMode.MERGE, choice_of(GateMode), Weaker.NEVER),
-    "checks": Field("checks", (), _CHECKS, Weaker.NEVER),
+    attribute: field
+    for attribute, field in declared_fields(Policy).items()
+    if attribute not in ("gateway", "old_renames")
 }
-"""The fields of `PolicyFields`. `gate` and `checks` end up in the steps; the route is resolved separately."""
+"""The fields that are merged from documents. The route is resolved separately."""

@@ -1,19 +1,33 @@
-"""The settings of the probe, and their stored form.
+"""The settings of the probe, and the requests that it sends.
 
 The probe is a built-in check that sends the same few OpenAI-style requests to a pod of stable and to one of
 the candidate, before the candidate gets traffic. The `probe` package runs it.
 """
 
 import json
-from dataclasses import dataclass, field
+import re
+from dataclasses import dataclass
 from enum import StrEnum
 from fnmatch import fnmatchcase
+from typing import Annotated
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from pydantic import (
+    AfterValidator,
+    Field,
+    field_validator,
+)
+
+from gitops_rollout.api.base_model import Duration, WrittenAs
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.policy.fields import (
+    Codec,
+    StoredAs,
+    StoredModel,
+)
+from gitops_rollout.api.value_model import UNCOMPARED, Derived, Items, OrNull, ValueModel, from_list
 
 PROBE = "probe"
-DEFAULT_TIMEOUT, MAX_TIMEOUT = 30, 120
-DEFAULT_RATIO = 3.0
+MAX_TIMEOUT = 120
 
 
 class Api(StrEnum):
@@ -64,20 +78,27 @@ class AnswerChange(StrEnum):
     OTHER_WEIGHTS = "otherWeights"
 
 
-@dataclass(frozen=True, slots=True)
-class Expectation:
-    """The conditions that an answer must meet, besides being complete."""
+class Expectation(ValueModel):
+    """The conditions that an answer must meet. Sampled text may differ, so none of them is equality."""
 
-    status: int = 200
-    contains: str = ""
-    is_json: bool = False
-    tool_call: str = ""
-    """The name of a function that it must call, with valid JSON as arguments."""
+    status: Annotated[int, Field(ge=200, le=499)] = Field(200, description="The HTTP status; 200 by default.")
+    contains: OrNull[Annotated[str, Field(min_length=1, max_length=1000)]] = Field(
+        "", description="Text that the answer must contain, in any case. Reasoning does not count."
+    )
+    is_json: Annotated[bool, Field(alias="json")] = Field(
+        False, description="The generated text must be valid JSON."
+    )
+    tool_call: OrNull[Annotated[str, Field(min_length=1, max_length=128)]] = Field(
+        "", description="A function that the answer must call, with valid JSON as its arguments."
+    )
+
+
+_ANY_SUCCESS = Expectation()
 
 
 @dataclass(frozen=True, slots=True)
 class ProbeRequest:
-    """One request that the probe sends to both revisions."""
+    """One request that the probe sends to both revisions: one of its own, or a resolved `RequestSpec`."""
 
     name: str
     api: Api
@@ -85,7 +106,7 @@ class ProbeRequest:
     """As JSON text, which keeps the order of its keys: a tool's schema becomes part of the prompt."""
     padding: int = 0
     """The number of filler words before the prompt."""
-    expect: Expectation = Expectation()
+    expect: Expectation = _ANY_SUCCESS
 
     @property
     def model(self) -> str:
@@ -123,31 +144,77 @@ class ProbeRequest:
         return cls(text(fields.get("name")), Api(text(fields.get("path"))), body, padding, expect)
 
 
-@dataclass(frozen=True, slots=True)
-class Probe:
+_ModelName = Annotated[str, Field(min_length=1, max_length=512)]
+_Renames = Annotated[
+    tuple[tuple[str, str], ...],
+    WrittenAs(
+        Annotated[
+            dict[_ModelName, _ModelName],
+            Field(max_length=100),
+            AfterValidator(lambda renames: tuple(sorted(renames.items()))),
+        ]
+    ),
+    Codec(
+        lambda renames: [{"from": old, "to": new} for old, new in renames],
+        lambda stored: tuple(
+            (text(at(rename, "from")), text(at(rename, "to"))) for rename in sequence(stored)
+        ),
+    ),
+]
+_AnswerChanges = Annotated[
+    Items[Annotated[AnswerChange, Field(strict=False)]],
+    AfterValidator(lambda changes: tuple(sorted({*changes}))),
+]
+_DocumentName = Annotated[str, Field(pattern=r"^[a-z0-9][-.a-z0-9]*$", max_length=253)]
+
+
+class ProbeOptions(StoredModel):
+    """The fields of a check that only the probe reads."""
+
+    requests_name: Annotated[OrNull[_DocumentName], Field(alias="requests"), StoredAs("requestsName")] = (
+        Field("", description="For the probe: the name of a ProbeRequests document with more requests.")
+    )
+    renamed_models: OrNull[_Renames] = Field(
+        (), description="For the probe: the candidate's name for each model of stable that it renames."
+    )
+    ignored_models: OrNull[Annotated[tuple[_ModelName, ...], from_list(max_length=100)]] = Field(
+        (), description="For the probe: models that the candidate need not serve. `*` matches any text."
+    )
+    vector_length: OrNull[Annotated[int, Field(ge=1, le=1_000_000)]] = Field(
+        0, description="For the probe: the new length of the embeddings, if it differs from stable's."
+    )
+    context_length: OrNull[Annotated[int, Field(ge=1, le=1_000_000_000)]] = Field(
+        0, description="For the probe: the new context in tokens, if it is shorter than stable's."
+    )
+    compare_answers: OrNull[bool] = Field(
+        False, description="For the probe: ask for a merge if the answers differ from stable's."
+    )
+    load_test: OrNull[bool] = Field(
+        False, description="For the probe: send the candidate about 300 short requests before its traffic."
+    )
+    answer_changes: OrNull[_AnswerChanges] = Field(
+        (), description="For the probe: intended changes in the answers. A failure names them."
+    )
+    timeout: OrNull[Duration] = Field(
+        30, description="For the probe: the time for one whole answer; 30s by default, and at most 2m."
+    )
+
+    @field_validator("requests_name", mode="before")
+    @classmethod
+    def _refuse_file_or_list(cls, value: object) -> object:
+        if isinstance(value, list) or (isinstance(value, str) and re.search(r"/|\.(ya?ml|jsonl?)$", value)):
+            raise ValueError("write the metadata.name of a ProbeRequests document, which lists the requests")
+        return value
+
+
+class Probe(ProbeOptions):
     """The settings of one probe. The defaults are those of `checks: [probe]`."""
 
-    renamed_models: tuple[tuple[str, str], ...] = ()
-    """Pairs of stable's and the candidate's name for a model."""
-    ignored_models: tuple[str, ...] = ()
-    """Shell patterns for the models of stable that the candidate need not have."""
-    requests_name: str = ""
-    """The ProbeRequests document that `requests` come from."""
-    requests: tuple[ProbeRequest, ...] = ()
-    """Empty although `requests_name` is set if that document is missing or refused."""
-    timeout: int = DEFAULT_TIMEOUT
-    """Seconds for one whole answer."""
-    max_ratio: float = DEFAULT_RATIO
-    """The candidate fails if it takes this many times as long as stable, in every pair of answers."""
-    vector_length: int = 0
-    """The length that the candidate's embeddings may have besides stable's; 0 if no change is declared."""
-    answer_changes: tuple[AnswerChange, ...] = ()
-    context_length: int = 0
-    """The tokens to which the candidate's context may shrink; 0 if no change is declared."""
-    compare_answers: bool = False
-    """Whether answers that are sound but unlike stable's need a person's merge."""
-    load_test: bool = False
-    is_standalone: bool = field(default=False, kw_only=True)
+    max_ratio: Derived[float] = 3.0
+    """From the check. The candidate fails if it is this many times slower in every pair of answers."""
+    requests: Derived[tuple[ProbeRequest, ...]] = ()
+    """Those of the document `requests_name`; empty if that is missing or refused."""
+    is_standalone: Annotated[Derived[bool], UNCOMPARED] = False
     """Whether it runs outside a rollout, so that its remedies name options instead of a policy's fields."""
 
     def allows(self, change: AnswerChange | None) -> bool:
@@ -163,42 +230,6 @@ class Probe:
         """Return the spellings of the name that a model is renamed to."""
         renames = (new for old, new in self.renamed_models if old in list_spellings(model))
         return tuple(name for new in renames for name in list_spellings(new))
-
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        fields: Object = {
-            "renamedModels": [{"from": old, "to": new} for old, new in self.renamed_models],
-            "ignoredModels": [*self.ignored_models],
-            "requestsName": self.requests_name,
-            "requests": [request.to_json() for request in self.requests],
-            "timeout": self.timeout,
-            "maxRatio": self.max_ratio,
-            "loadTest": self.load_test,
-            "compareAnswers": self.compare_answers,
-            "contextLength": self.context_length,
-            "vectorLength": self.vector_length,
-            "answerChanges": [change.value for change in self.answer_changes],
-        }
-        return {name: value for name, value in fields.items() if value}
-
-    @classmethod
-    def from_json(cls, value: Json) -> Probe:
-        """Parse the output of `to_json`. Raises ValueError for a damaged request or an unknown change."""
-        fields = mapping(value)
-        renames = map(mapping, sequence(fields.get("renamedModels")))
-        return cls(
-            renamed_models=tuple((text(rename.get("from")), text(rename.get("to"))) for rename in renames),
-            ignored_models=tuple(map(text, sequence(fields.get("ignoredModels")))),
-            requests_name=text(fields.get("requestsName")),
-            requests=tuple(map(ProbeRequest.from_json, sequence(fields.get("requests")))),
-            timeout=int(_number(fields.get("timeout"), DEFAULT_TIMEOUT)),
-            max_ratio=float(_number(fields.get("maxRatio"), DEFAULT_RATIO)),
-            load_test=fields.get("loadTest") is True,
-            compare_answers=fields.get("compareAnswers") is True,
-            context_length=int(_number(fields.get("contextLength"), 0)),
-            vector_length=int(_number(fields.get("vectorLength"), 0)),
-            answer_changes=tuple(AnswerChange(text(name)) for name in sequence(fields.get("answerChanges"))),
-        )
 
 
 def _number(value: Json, default: float) -> float:

@@ -6,7 +6,7 @@ From then on the requests are part of the policy: they are stored with it, and n
 import json
 import unicodedata
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Annotated, Any, Literal
 
 from pydantic import Field, ValidationError, WithJsonSchema, field_validator, model_validator
@@ -14,7 +14,7 @@ from pydantic import Field, ValidationError, WithJsonSchema, field_validator, mo
 from gitops_rollout.api.base_model import ANY_FORM, DocumentModel
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.checks import Check
-from gitops_rollout.api.policy.policy import PolicyFields
+from gitops_rollout.api.policy.policy import PolicySpec
 from gitops_rollout.api.policy.probe import Api, Expectation, ProbeRequest
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.validation import validation_problems
@@ -32,20 +32,7 @@ _PROMPT_FIELDS = {
 }
 
 
-class ExpectModel(DocumentModel):
-    """The conditions that an answer must meet. Sampled text may differ, so none of them is equality."""
-
-    status: Annotated[int, Field(ge=200, le=499)] = Field(200, description="The HTTP status; 200 by default.")
-    contains: Annotated[str, Field(min_length=1, max_length=1000)] | None = Field(
-        None, description="Text that the answer must contain, in any case. Reasoning does not count."
-    )
-    is_json: bool = Field(default=False, alias="json", description="The generated text must be valid JSON.")
-    tool_call: Annotated[str, Field(min_length=1, max_length=128)] | None = Field(
-        None, description="A function that the answer must call, with valid JSON as its arguments."
-    )
-
-
-class RequestModel(DocumentModel):
+class RequestSpec(DocumentModel):
     """One request for stable and the candidate."""
 
     name: Annotated[str, Field(min_length=1, max_length=63)] = Field(description="Its name in messages.")
@@ -58,7 +45,7 @@ class RequestModel(DocumentModel):
     padding: Annotated[int, Field(ge=0, le=MAX_PADDING)] = Field(
         0, description="The number of filler words before the prompt, each about one token."
     )
-    expect: ExpectModel = Field(default_factory=ExpectModel, description="Conditions for the answer.")
+    expect: Expectation = Field(default=Expectation(), description="Conditions for the answer.")
 
     @field_validator("body", mode="before")
     @classmethod
@@ -75,16 +62,16 @@ class RequestModel(DocumentModel):
         return Api(self.path) if self.path else next(inferred, None)
 
     @model_validator(mode="after")
-    def _check_consistent(self) -> RequestModel:
+    def _check_consistent(self) -> RequestSpec:
         if fault := next(_request_faults(self), ""):
             raise ValueError(fault)
         return self
 
 
-class RequestsModel(DocumentModel):
+class RequestsSpec(DocumentModel):
     """Requests that a probe sends to stable and to the candidate, besides its own."""
 
-    requests: Annotated[list[RequestModel], Field(min_length=1, max_length=MAX_REQUESTS)] = Field(
+    requests: Annotated[list[RequestSpec], Field(min_length=1, max_length=MAX_REQUESTS)] = Field(
         description="The requests, in the order in which they are sent."
     )
 
@@ -101,11 +88,11 @@ class RequestSet:
 def read_probe_requests(document: Object) -> tuple[tuple[ProbeRequest, ...], tuple[Problem, ...]]:
     """Return the requests of a ProbeRequests document, or else its problems."""
     try:
-        model = RequestsModel.model_validate(document.get("spec") or {})
+        model = RequestsSpec.model_validate(document.get("spec") or {})
     except ValidationError as error:
-        problems = validation_problems(RequestsModel, error, "POLICY_INVALID")
+        problems = validation_problems(RequestsSpec, error, "POLICY_INVALID")
         return (), tuple(problem.under("spec") for problem in problems)
-    requests = tuple(map(_request_from_model, model.requests))
+    requests = tuple(map(_resolve_request, model.requests))
     names, size = [request.name for request in requests], sum(len(request.body) for request in requests)
     faults = [
         (f"[{index}].name", f"another request is already named {name!r}; rename one of them")
@@ -120,21 +107,23 @@ def read_probe_requests(document: Object) -> tuple[tuple[ProbeRequest, ...], tup
     return ((), found) if found else (requests, ())
 
 
-def with_requests(fields: PolicyFields | None, sets: Mapping[str, RequestSet]) -> PolicyFields | None:
+def with_requests[Spec: PolicySpec](spec: Spec | None, sets: Mapping[str, RequestSet]) -> Spec | None:
     """Give each probe of a policy document the requests that it names, if they exist."""
 
-    def bind(checks: tuple[Check, ...] | None) -> tuple[Check, ...] | None:
-        return checks and tuple(
-            replace(check, probe=replace(check.probe, requests=sets[check.probe.requests_name].requests))
+    def bind(checks: tuple[Check, ...]) -> tuple[Check, ...]:
+        return tuple(
+            check.with_derived(
+                probe=check.probe.with_derived(requests=sets[check.probe.requests_name].requests)
+            )
             if check.probe is not None and check.probe.requests_name in sets
             else check
             for check in checks
         )
 
-    if fields is None or not sets:
-        return fields
-    steps = fields.steps and tuple(replace(step, checks=bind(step.checks)) for step in fields.steps)
-    return replace(fields, checks=bind(fields.checks), steps=steps)
+    if spec is None or not sets:
+        return spec
+    steps = tuple(step.with_derived(checks=bind(step.checks)) for step in spec.steps)
+    return spec.with_derived(default_checks=bind(spec.default_checks), steps=steps)
 
 
 def find_references(document: Object) -> Iterator[tuple[tuple[str | int, ...], str]]:
@@ -148,14 +137,12 @@ def find_references(document: Object) -> Iterator[tuple[tuple[str | int, ...], s
                 yield (*location, "checks", index, "requests"), name
 
 
-def _request_from_model(model: RequestModel) -> ProbeRequest:
-    written = model.expect
-    expect = Expectation(written.status, written.contains or "", written.is_json, written.tool_call or "")
+def _resolve_request(model: RequestSpec) -> ProbeRequest:
     body = json.dumps(model.body, separators=(",", ":"))
-    return ProbeRequest(model.name, model.api or Api.CHAT, body, model.padding, expect)
+    return ProbeRequest(model.name, model.api or Api.CHAT, body, model.padding, model.expect)
 
 
-def _request_faults(model: RequestModel) -> Iterator[str]:
+def _request_faults(model: RequestSpec) -> Iterator[str]:
     body, api, expect = model.body, model.api, model.expect
     if any(unicodedata.category(character) in ("Cc", "Zl", "Zp") for character in model.name):
         yield "write the name on one line, without control characters"
@@ -184,7 +171,7 @@ def _other_host_faults(body: Object) -> Iterator[str]:
             yield f"body.{name} would make the engine connect to another host; remove it"
 
 
-def _expectation_faults(expect: ExpectModel, api: Api, body: Object) -> Iterator[str]:
+def _expectation_faults(expect: Expectation, api: Api, body: Object) -> Iterator[str]:
     if 200 < expect.status < 400:
         yield "expect.status must be 200, or an error from 400 to 499"
     if expect.tool_call and not body.get("tools"):

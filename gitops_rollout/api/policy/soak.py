@@ -1,9 +1,17 @@
 """The field `soak`: a duration, or `Auto` for a soak that ends once its checks are clear."""
 
-from typing import Final, Literal
+from typing import Annotated, Final, Literal
 
-from gitops_rollout.api.duration import format_duration, parse_duration_value
-from gitops_rollout.api.policy.fields import Codec
+from pydantic import (
+    BeforeValidator,
+    WithJsonSchema,
+)
+
+from gitops_rollout.api.base_model import DURATION_SCHEMA
+from gitops_rollout.api.duration import DURATION_PATTERN, format_duration, parse_duration_value
+from gitops_rollout.api.policy.fields import (
+    Codec,
+)
 
 AUTO: Final = "Auto"
 WrittenSoak = int | Literal["Auto"]
@@ -27,4 +35,13 @@ def full_length(soak: WrittenSoak) -> int:
     return soak if isinstance(soak, int) else FULL_AUTO_SECONDS
 
 
-SOAK_CODEC = Codec(format_soak, parse_soak, format_soak)
+_SOAK_PATTERN = rf"{DURATION_PATTERN}|^\s*([Aa]uto(matic)?|AUTO(MATIC)?)\s*$"
+
+Soak = Annotated[
+    WrittenSoak,
+    BeforeValidator(parse_soak),
+    WithJsonSchema({**(DURATION_SCHEMA.json_schema or {}), "pattern": _SOAK_PATTERN}),
+    Codec(format_soak, parse_soak, format_soak),
+]
+
+"""The field `soak` of a policy or a step."""

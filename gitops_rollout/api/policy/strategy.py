@@ -2,16 +2,28 @@
 
 `Strategy` decides where the pods of the new revision (the candidate) run, and `Capacity` limits the replicas
 of both revisions together. For a DynamoGraphDeployment (a "graph"), `ReleaseGroup` and `Contract` define
-which components may be of different revisions while serving one request. `to_json` returns the form for the
-rollout file, the workload's state on the output branch.
+which components may be of different revisions while serving one request.
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Annotated
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence, text
+from pydantic import (
+    AfterValidator,
+    BeforeValidator,
+    Field,
+    WithJsonSchema,
+)
+
+from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.amounts import Amount
+from gitops_rollout.api.policy.fields import (
+    Accepted,
+    StoredModel,
+    flag_written_as,
+)
+from gitops_rollout.api.value_model import UNCOMPARED, OrNull, from_list
 
 
 class Strategy(StrEnum):
@@ -19,10 +31,10 @@ class Strategy(StrEnum):
 
     WHOLE = "Whole"
     """Update the whole object at once, and let its operator replace the pods."""
-    NEW_GRAPH = "NewGraph"
-    """Another name for PARALLEL, for graphs."""
     PARALLEL = "Parallel"
     """Blue/green: each revision is a separate object. Works for every kind."""
+    NEW_GRAPH = "NewGraph"
+    """Another name for PARALLEL, for graphs."""
     IN_PLACE = "InPlace"
     """Both revisions run in one object, separated by a partition."""
     RECREATE = "Recreate"
@@ -55,18 +67,32 @@ def has_no_headroom(surge: Amount | None, unavailable: Amount) -> bool:
     return surge is not None and not surge.number and not unavailable.number
 
 
-@dataclass(frozen=True, slots=True)
-class Capacity:
-    """How far the replicas of both revisions together may deviate from the desired count."""
+def _parse_amount(value: Json) -> Amount:
+    return Amount.parse(value)
 
-    max_surge: Amount | None = None
-    """Extra replicas allowed; None for as many as the steps need."""
-    max_unavailable: Amount = ZERO_AMOUNT
-    """Desired replicas that may be unable to receive traffic."""
-    keep_stable: bool = False
-    """Whether stable keeps all of its replicas until the last step has passed, for an instant abort."""
-    accepts_downtime: bool = False
-    """Whether stable may stop before the candidate starts, if a worker has no replica to give up."""
+
+_Count = Annotated[
+    Amount, BeforeValidator(_parse_amount), WithJsonSchema({"x-kubernetes-int-or-string": True})
+]
+
+_Name = Annotated[str, Field(min_length=1, max_length=63)]
+
+
+class Capacity(StoredModel):
+    """Limits on the replicas of stable and the candidate together."""
+
+    max_surge: _Count | None = Field(
+        None, description="Replicas beyond those desired, rounded up; as many as the steps need by default."
+    )
+    max_unavailable: OrNull[_Count] = Field(
+        ZERO_AMOUNT, description="Desired replicas that may be missing, rounded down; 0 by default."
+    )
+    keep_stable: OrNull[bool] = Field(
+        False, description="Keep stable whole until the last step has passed, for an instant abort."
+    )
+    accepts_downtime: Annotated[Accepted, Field(alias="downtime")] = Field(
+        False, description="With maxSurge: 0, stop a single replica before its successor starts."
+    )
 
     def __post_init__(self) -> None:
         if has_no_headroom(self.max_surge, self.max_unavailable):
@@ -76,30 +102,17 @@ class Capacity:
     def forbids_surge(self) -> bool:
         return self.max_surge is not None and not self.max_surge.number
 
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file. Defaults are omitted."""
-        stored: Object = {}
-        if self.max_surge is not None:
-            stored["maxSurge"] = self.max_surge.yaml_value
-        if self.max_unavailable != ZERO_AMOUNT:
-            stored["maxUnavailable"] = self.max_unavailable.yaml_value
-        if self.keep_stable:
-            stored["keepStable"] = True
-        if self.accepts_downtime:
-            stored["downtime"] = "Accepted"
-        return stored
-
-    @classmethod
-    def from_json(cls, value: Json) -> Capacity:
-        """Parse the output of `to_json`. Raises ValueError for invalid amounts."""
-        fields = mapping(value)
-        surge = Amount.parse(fields["maxSurge"]) if "maxSurge" in fields else None
-        return cls(
-            surge,
-            Amount.parse(fields.get("maxUnavailable", 0)),
-            keep_stable=fields.get("keepStable") is True,
-            accepts_downtime=fields.get("downtime") == "Accepted",
-        )
+    def find_conflict(self) -> str:
+        """Explain why the fields contradict each other, or return ""."""
+        if has_no_headroom(self.max_surge, self.max_unavailable):
+            return NO_HEADROOM_MESSAGE
+        if self.keep_stable and (self.max_surge is not None or self.max_unavailable.number):
+            return "keepStable runs both revisions at full size; remove it, or maxSurge and maxUnavailable"
+        if self.accepts_downtime and not self.forbids_surge:
+            return (
+                "downtime needs a surge of zero; write {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}"
+            )
+        return ""
 
     def __str__(self) -> str:
         surge = "no limit" if self.max_surge is None else self.max_surge
@@ -112,70 +125,55 @@ class Capacity:
 
 
 UNLIMITED = Capacity()
-STOP_FIRST = Capacity(Amount(0), Amount(1), accepts_downtime=True)
+STOP_FIRST = Capacity(max_surge=Amount(0), max_unavailable=Amount(1), accepts_downtime=True)
 
 
-@dataclass(frozen=True, slots=True)
-class ReleaseGroup:
+class ReleaseGroup(StoredModel):
     """Components that must be of the same revision to serve a request together."""
 
-    name: str
-    components: tuple[str, ...]
-    affine: bool = field(default=False, compare=False)
-    """Whether the user wrote `revisionAffinity: required`. Used only for validation; never stored."""
+    name: _Name
+    components: Annotated[tuple[_Name, ...], from_list(min_length=1)]
+    affine: Annotated[bool, Field(alias="revisionAffinity"), flag_written_as("required"), UNCOMPARED] = Field(
+        False, description="required: no request is served by two revisions. This is the only value."
+    )
+    """Only validation reads this."""
 
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        return {"name": self.name, "components": [*self.components]}
-
-    @classmethod
-    def from_json(cls, value: Json) -> ReleaseGroup:
-        """Parse the output of `to_json`. Raises ValueError for anything else."""
-        fields = mapping(value)
-        name, components = text(fields.get("name")), tuple(map(text, sequence(fields.get("components"))))
-        if not name or not components or not all(components):
-            raise ValueError("a recorded release group must have a name and the names of its components")
-        return cls(name, components)
+    def __post_init__(self) -> None:
+        if not self.name or not self.components or not all(self.components):
+            raise ValueError("a release group must have a name and the names of its components")
 
     def __str__(self) -> str:
         return f"{self.name}: {' '.join(self.components)}"
 
 
-@dataclass(frozen=True, slots=True)
-class Contract:
-    """A user's declaration that two components can work together across revisions."""
+class Contract(StoredModel):
+    """A declaration that two components can work together across revisions."""
 
-    edge: tuple[str, str]
-    """The two components, or types of component, in sorted order."""
-    contract: str
-    """The name of the protocol that both follow, such as `nixl/0.7+fp8`."""
+    edge: Annotated[
+        tuple[_Name, _Name],
+        from_list(min_length=2, max_length=2),
+        AfterValidator(lambda ends: tuple(sorted(ends))),
+    ] = Field(description="Two components, or kinds of them, such as [prefill, decode].")
+    """In sorted order."""
+    contract: Annotated[str, Field(min_length=1, max_length=253)] = Field(
+        description="Name of the contract between both ends, such as nixl/0.7+fp8."
+    )
 
     def __post_init__(self) -> None:
+        if len(self.edge) != 2 or not all((*self.edge, self.contract)):
+            raise ValueError("a contract must have a name and an edge with two ends")
         if self.edge != tuple(sorted(self.edge)):
             raise ValueError("the ends of an edge are sorted; use Contract.between")
 
     @classmethod
     def between(cls, end: str, other_end: str, contract: str) -> Contract:
         """Build the contract of an edge whose ends are given in any order."""
-        return cls((min(end, other_end), max(end, other_end)), contract)
+        return cls(edge=(min(end, other_end), max(end, other_end)), contract=contract)
 
     def joins(self, names: Collection[str], other_names: Collection[str]) -> bool:
         """Return whether the edge has one end among `names` and its other end among `other_names`."""
         first, second = self.edge
         return (first in names and second in other_names) or (first in other_names and second in names)
-
-    def to_json(self) -> Object:
-        """Return the form that is stored in the rollout file."""
-        return {"edge": [*self.edge], "contract": self.contract}
-
-    @classmethod
-    def from_json(cls, value: Json) -> Contract:
-        """Parse the output of `to_json`. Raises ValueError for anything else."""
-        fields = mapping(value)
-        match [*map(text, sequence(fields.get("edge"))), text(fields.get("contract"))]:
-            case [first, second, contract] if first and second and contract:
-                return cls.between(first, second, contract)
-        raise ValueError("a recorded contract must have a name and an edge with two ends")
 
     def __str__(self) -> str:
         return f"{' and '.join(self.edge)}: {self.contract}"

@@ -12,15 +12,15 @@ These changes count:
 - For every other field, the change that its declaration in `policy` names.
 """
 
+import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
-from gitops_rollout.api.policy.fields import Fields, Weaker, reorder
+from gitops_rollout.api.policy.fields import Fields, Ranking, Weaker, reorder
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, TIMEOUT_FIELDS, Policy, Step
 from gitops_rollout.api.policy.probe import Probe
 from gitops_rollout.api.policy.soak import format_soak
@@ -31,7 +31,8 @@ from gitops_rollout.api.workload import Thresholds
 
 _REPORTED_FIELDS = reorder(
     {attribute: field for attribute, field in POLICY_FIELDS.items() if attribute != "steps"},
-    first="proof deletion windows gateway parking capacity failure_threshold",
+    first="proof deletion windows gateway parking capacity failure_threshold rollback_window "
+    "timeouts retire_delay",
 )
 _REPORTED_TIMEOUTS = reorder(TIMEOUT_FIELDS, first="progress settle")
 _SAMPLED_FROM, _SAMPLED_OPENINGS = datetime(2025, 1, 1, tzinfo=UTC), 100
@@ -112,7 +113,7 @@ def _compare_step(old: Step, new: Step) -> Iterator[str]:
             yield from (
                 f"check {check.name} {phrase}" for phrase in _compare_check(check, by_name[check.name])
             )
-        elif not any(replace(other, name=check.name) == check for other in new.checks):
+        elif not any(copy.replace(other, name=check.name) == check for other in new.checks):
             yield f"check {check.name} removed"
 
 
@@ -186,13 +187,13 @@ def _compare_fields(fields: Fields, old: object, new: object, prefix: str = "") 
         if weaker is Weaker.CUSTOM:
             yield from _CUSTOM[attribute](before, after)
         elif weaker is Weaker.REMOVED and before and not after:
-            yield f"{prefix}{field.name} removed"
+            yield f"{prefix}{field.key} removed"
         elif (
             (weaker is Weaker.HIGHER and after > before)
             or (weaker is Weaker.LOWER and after < before)
-            or (isinstance(weaker, tuple) and weaker.index(after) < weaker.index(before))
+            or (isinstance(weaker, Ranking) and weaker.choices.index(after) < weaker.choices.index(before))
         ):
-            yield f"{prefix}{field.name} {field.codec.show(before)} → {field.codec.show(after)}"
+            yield f"{prefix}{field.key} {field.codec.show(before)} → {field.codec.show(after)}"
 
 
 def _compare_windows(old: Sequence[Window], new: Sequence[Window]) -> Iterator[str]:

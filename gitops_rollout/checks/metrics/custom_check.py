@@ -8,6 +8,7 @@ also be sustained. The result's `Answer` is YES for passed, NO for failed, and U
 Sustained means three consecutive windows, each of 2 minutes or the soak if that is shorter.
 """
 
+import copy
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -217,7 +218,7 @@ class _Evaluation:
         ):
             if check.maximum is None:
                 return False
-            check = replace(check, minimum=None)
+            check = copy.replace(check, minimum=None)
         schedule = self._windows(window, _CONFIRMATIONS, self.soak.now // window * window)
         if schedule.since.timestamp() < self.soak.warmup_ends_at(check):
             return False

@@ -16,6 +16,7 @@ when requests stop finishing. A Dynamo model without ready workers fails `errors
 lost worker.
 """
 
+import copy
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -448,7 +449,7 @@ class _Evaluation:
             yield report_no_baseline(self._name_metric(source))
         if self.preset is Preset.ERRORS and self.check.maximum is None:
             yield from self._judge_limits(
-                replace(self.check, maximum=MEASURES[Preset.ERRORS].default_max, minimum=None)
+                copy.replace(self.check, maximum=MEASURES[Preset.ERRORS].default_max, minimum=None)
             )
         yield self._require_requests("not compared, because stable served too few requests")
 

@@ -9,6 +9,7 @@ rollout, and got as much done as those. It excuses latencies, and clients that l
 replicas, judges every limit as written once the queue is gone.
 """
 
+import copy
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import groupby
@@ -64,7 +65,7 @@ def evaluate_under_load(
         if finding.answer is not Answer.NO and soak.now < later.ends_at(check):
             return Finding(Answer.UNKNOWN, f"waiting for a soak without a queue; {cause}", is_measuring=True)
     elif MEASURES[preset].unit and check.maximum and not _has_all_replicas(soak) and load.is_above_usual:
-        relative = replace(check, maximum=None, max_ratio=check.max_ratio or _DEFAULT_RATIO)
+        relative = copy.replace(check, maximum=None, max_ratio=check.max_ratio or _DEFAULT_RATIO)
         compared = evaluate_preset(relative, preset, source, soak, query)
         if compared.answer is not Answer.NO:
             remark = "max is not met, but under maxSurge its pods have more than their usual work"

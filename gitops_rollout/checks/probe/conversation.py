@@ -152,7 +152,7 @@ def judge_request(probe: Probe, request: ProbeRequest, pairs: Sequence[Pair]) ->
     slow_pairs = _SLOW_PAIRS + 2 * outliers
     for reasons, needed in ((faults, _FAULTS), (misses, max(_PAIRS, len(pairs))), (delays, slow_pairs)):
         if len(reasons) >= needed:
-            bare = replace(request, expect=Expectation(expect.status))
+            bare = replace(request, expect=Expectation(status=expect.status))
             never_served = all(describe_problem(bare, pair.candidate) for pair in pairs)
             reason = f"{request.name}: the candidate {reasons[-1]}"
             if reasons is delays:

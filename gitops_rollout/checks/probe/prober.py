@@ -10,7 +10,7 @@ import glob
 import logging
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
 from threading import Event, Thread
@@ -34,7 +34,7 @@ from gitops_rollout.planner.state.external_checks import due_probes, undecided_r
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.workloads.changes.client_changes import predict_client_changes
 from gitops_rollout.workloads.changes.model_weights import list_weights
@@ -297,7 +297,7 @@ def _may_end_downtime(state: State, name: str) -> bool:
 
 
 def _blank_answers(state: State, name: str, probe: Probe) -> StableAnswers:
-    return StableAnswers(name, state.attempt, fingerprint(probe.to_json()))
+    return StableAnswers(name, state.attempt, probe_fingerprint(probe))
 
 
 def _earlier_answers(state: State, name: str, probe: Probe) -> StableAnswers:
@@ -388,7 +388,6 @@ def read_key_file(file: str) -> str:
         raise CredentialsRefused(f"{error}; correct cluster.probeKeys in the settings") from None
 
 
-@dataclass(frozen=True, slots=True)
 class _RelaxedProbe(Probe):
     accepted: tuple[AnswerChange, ...] = ()
     """Kept apart from `answer_changes`, which messages ask the user to edit."""
@@ -403,8 +402,7 @@ def allow_accepted_changes(probe: Probe, history: History, state: State) -> Prob
     changes = predict_client_changes(history[state.stable].text, history[state.candidate].text)
     lost = [(name, change.successor) for change in changes for name in change.lost_names]
     contexts = (probe.context_length, *(change.context for change in changes))
-    return replace(
-        _RelaxedProbe(*(getattr(probe, field.name) for field in fields(Probe))),
+    return _RelaxedProbe(**vars(probe)).with_derived(
         renamed_models=(*probe.renamed_models, *(pair for pair in lost if pair[1])),
         ignored_models=(*probe.ignored_models, *(glob.escape(name) for name, new in lost if not new)),
         context_length=min(filter(None, contexts), default=0),

@@ -17,6 +17,7 @@ adds the candidate to it, and `PROMOTE` removes (unbinds) stable. `State.withdra
 is being deleted.
 """
 
+import copy
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
@@ -261,7 +262,7 @@ def find_unknown_policy(desired: Desired, state: State) -> Hold | None:
         return None
     # The default proof depends on the pipeline.
     accepted = state.accepted.parsed_policy
-    if accepted != replace(BUILT_IN_POLICY, proof=accepted.proof):
+    if accepted != copy.replace(BUILT_IN_POLICY, proof=accepted.proof):
         return None
     if desired.presence is not Presence.PRESENT:
         remedy = "fix or restore the spec"

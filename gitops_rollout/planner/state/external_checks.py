@@ -25,7 +25,7 @@ from gitops_rollout.planner.state.facts import ACCEPTED, LIVE, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
-from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
 
 
 class CheckState(StrEnum):
@@ -164,7 +164,7 @@ def current_stable_answers(state: State) -> list[StableAnswers]:
             check
             and check.probe
             and answers.attempt == state.attempt
-            and answers.probe == fingerprint(check.probe.to_json())
+            and answers.probe == probe_fingerprint(check.probe)
         ):
             current.append(answers)
     return current

@@ -7,6 +7,7 @@ the reserved names below. The planner also uses `Gate` for transitions that it t
 "Rollback" here means rolling out a former stable revision again.
 """
 
+import copy
 import hashlib
 from dataclasses import dataclass, field, replace
 
@@ -58,7 +59,7 @@ PROMOTE, UNBIND = f"default{POLICY_SUFFIX}", f"unbind{POLICY_SUFFIX}"
 - `UNBIND` removes an abandoned candidate, once its traffic is gone.
 """
 POLICY_CHANGES = frozenset({BIND_STABLE, RESTORE, BIND, PROMOTE, UNBIND})
-ROLLBACK_CANARY_STEP = Step("first", Share(1, percent=True))
+ROLLBACK_CANARY_STEP = Step(name="first", replicas=Share(1, percent=True))
 """The first step of a rollback beyond `rollbackWindow`: 1%, rounded up, to check that it still starts."""
 GATE_REF_PREFIX = "refs/heads/gitops-rollout/gate"
 GROUP_GATE_REF_PREFIX = f"{GATE_REF_PREFIX}/_group"
@@ -211,9 +212,11 @@ def rollout_steps(kind: Kind, state: State) -> tuple[Step, ...]:
     if targets_former_stable(state):
         recent = (state.offered or state.candidate) in state.stables[: policy.rollback_window]
         canary_first = not recent and not _single_step_reason(kind, state)
-        return (*((ROLLBACK_CANARY_STEP,) if canary_first else ()), replace(STEP_ALL, traffic=traffic))
+        return (*((ROLLBACK_CANARY_STEP,) if canary_first else ()), copy.replace(STEP_ALL, traffic=traffic))
     if why_steps_collapse(kind, state):
-        return (replace(policy.steps[-1], name=STEP_ALL.name, replicas=STEP_ALL.replicas, traffic=traffic),)
+        return (
+            copy.replace(policy.steps[-1], name=STEP_ALL.name, replicas=STEP_ALL.replicas, traffic=traffic),
+        )
     if state.lostStable:
         *earlier, last = policy.steps
         names = [step.name for step in earlier]

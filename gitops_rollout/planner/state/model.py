@@ -5,6 +5,7 @@ service has published (committed to that branch), and it is the only persistent 
 names here are the keys of the file, so renaming one needs a migration. Start with `State`.
 """
 
+import copy
 import hashlib
 import json
 from collections.abc import Mapping
@@ -605,7 +606,7 @@ class State:
         """Return the policy's timeouts for a wait in which pods start. Decisions read `limits`."""
         timeouts = self.accepted.parsed_policy.timeouts
         progress = self.deadlines.get("progress", timeouts.progress)
-        return replace(
+        return copy.replace(
             timeouts, progress=progress, rollback=self.deadlines.get("rollback", timeouts.rollback)
         )
 

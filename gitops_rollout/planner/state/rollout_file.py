@@ -18,6 +18,7 @@ from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.documents.scalars import int_if_whole
 from gitops_rollout.api.documents.single_document import load_single
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
+from gitops_rollout.api.policy.fields import StoredModel
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.approvals import Approval
@@ -167,4 +168,5 @@ def _to_json(value: object) -> Json:
         return {name: _to_json(value[name]) for name in sorted(value)}
     if isinstance(value, (list, tuple)):
         return [_to_json(member) for member in value]
-    return dict(sorted(_fields_to_json(value).items()))
+    fields = value.to_json() if isinstance(value, StoredModel) else _fields_to_json(value)
+    return dict(sorted(fields.items()))

@@ -8,6 +8,8 @@ import json
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.policy.probe import Probe
+from gitops_rollout.api.policy.short_form import SHORT_PROBE
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,3 +92,8 @@ class StableAnswers:
 
 def fingerprint(value: Json) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:16]
+
+
+def probe_fingerprint(probe: Probe) -> str:
+    """Identify a probe's settings. The short form keeps the answers that earlier releases recorded valid."""
+    return fingerprint(SHORT_PROBE.shorten(probe.to_json()))

@@ -34,4 +34,4 @@ class TimeLimits:
 def is_left_out(policy: Policy, name: Literal["progress", "rollback"]) -> bool:
     """Return whether a policy leaves a timeout to the service, which may then extend it."""
     timeouts = policy.timeouts
-    return name not in timeouts.written and getattr(timeouts, name) == getattr(Timeouts(), name)
+    return not timeouts.is_written(name) and getattr(timeouts, name) == getattr(Timeouts(), name)

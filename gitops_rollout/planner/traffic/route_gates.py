@@ -8,6 +8,7 @@ Under the parallel strategy, a merge itself neither moves traffic nor shrinks st
 afterwards, in separate commits.
 """
 
+import copy
 import hashlib
 from dataclasses import replace
 
@@ -95,7 +96,7 @@ def step_traffic_gate(kind: Kind, history: History, state: State, step: Step) ->
     """Return the gate for a step's traffic, limited to what the replicas carry; None if nothing changes."""
     if routing.published_route(state) is None or step.traffic is None:
         return None
-    allowed = routing.limit_traffic(kind, history, state, replace(step.traffic, header=True))
+    allowed = routing.limit_traffic(kind, history, state, copy.replace(step.traffic, header=True))
     return traffic_gate(kind, history, state, step, allowed)
 
 
@@ -110,11 +111,13 @@ def traffic_gate(kind: Kind, history: History, state: State, step: Step, allowed
     header, weight = bool(state.published.header), state.published.weight or 0
     # A revision that takes over halfway has missed the step that would have opened the header for its checks.
     if allowed.header and not header and (step.traffic.header or needs_header(state, step.name)):
-        return _build_traffic_gate(kind, history, state, step, Traffic(True, weight))
+        return _build_traffic_gate(kind, history, state, step, Traffic(header=True, weight=weight))
     # A step never lowers the weight. It can only raise it or end the header rule.
-    target = Traffic(header and step.traffic.header, max(weight, allowed.weight or 0))
+    target = Traffic(header=header and step.traffic.header, weight=max(weight, allowed.weight or 0))
     return (
-        None if target == Traffic(header, weight) else _build_traffic_gate(kind, history, state, step, target)
+        None
+        if target == Traffic(header=header, weight=weight)
+        else _build_traffic_gate(kind, history, state, step, target)
     )
 
 

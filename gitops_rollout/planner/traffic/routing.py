@@ -211,13 +211,13 @@ def limit_traffic(kind: Kind, history: History, state: State, traffic: Traffic) 
         limit = limits.max_weight(describe(kind, history, state))
         weight = limit if traffic.weight is None else min(traffic.weight, limit)
         weight = route_of(state).limit_weight(kind, history, weight, traffic.weight)
-        return Traffic(traffic.header and limit > 0, weight)
+        return Traffic(header=traffic.header and limit > 0, weight=weight)
     splits, floors = component_splits(kind, history, state), kind.floors(state.accepted.controls)
     carried = live_groups.max_weight(state)
     weight = min(split.weight_limit(traffic, floors.get(name, 0)) for name, split in splits.items())
     weight = min(weight, carried, 100 if traffic.weight is None else traffic.weight)
     candidate_runs = carried > 0 and all(split.candidate > 0 for split in splits.values())
-    return Traffic(traffic.header and candidate_runs, weight)
+    return Traffic(header=traffic.header and candidate_runs, weight=weight)
 
 
 def object_name(state: State, revision: str | None) -> str:

@@ -4,6 +4,7 @@ Objects are compared by meaning, so reformatting is not a change. The result is 
 request comments, so the values of Secrets and other credentials are masked.
 """
 
+import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -192,7 +193,7 @@ def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> di
             edited_on_path.difference(new_dependencies.request_path(key, needs)) if edited_on_path else ()
         ):
             notes[disconnected] = f"stops sending requests to {workload_ref(key)} at once, without a gate"
-        for kept in forecast.find(key, replace(BUILT_IN_POLICY, gateway=route)):
+        for kept in forecast.find(key, copy.replace(BUILT_IN_POLICY, gateway=route)):
             notes[key_of_kept(key.namespace, kept)] = f"in part rolls out with {workload_ref(key)}"
     return notes | {
         key: "stays published: its kind holds data" for key in removed if key.kind in NEVER_PRUNED_KINDS

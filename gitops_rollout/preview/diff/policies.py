@@ -10,6 +10,7 @@ from gitops_rollout.api.impact import FieldChange
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.policy import POLICY_FIELDS, Policy
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.soak import AUTO
 
 _SHOWN_IN_FULL = ("timeouts", "capacity", "windows", "releaseGroups", "compatibility")
@@ -46,10 +47,10 @@ def compare_policies(old: MergedPolicy, new: MergedPolicy) -> Iterator[FieldChan
     for attribute, field in POLICY_FIELDS.items():
         before = getattr(old.policy, attribute)
         after = getattr(new.policy, attribute)
-        if before is None or after is None or field.name in ("steps", *_SHOWN_IN_FULL):
+        if before is None or after is None or field.key in ("steps", *_SHOWN_IN_FULL):
             continue
-        old_values = dict(_flatten(field.name, field.codec.dump(before)))
-        new_values = dict(_flatten(field.name, field.codec.dump(after)))
+        old_values = dict(_flatten(field.key, field.codec.dump(before)))
+        new_values = dict(_flatten(field.key, field.codec.dump(after)))
         yield from (
             change for change in _compare("", old_values, new_values) if change.path not in summarized
         )
@@ -80,7 +81,7 @@ def _is_shared(path: str, steps: Mapping[str, Object]) -> bool:
 
 def _flatten_steps(policy: Policy) -> dict[str, Object]:
     steps = {}
-    for step in map(mapping, sequence(policy.to_json()["steps"])):
+    for step in map(mapping, sequence(SHORT_POLICY.shorten(policy.to_json())["steps"])):
         settings = {key: value for key, value in step.items() if key not in ("name", "replicas")}
         if settings.pop("autoSoak", None):
             settings["soak"] = AUTO

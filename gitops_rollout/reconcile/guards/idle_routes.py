@@ -1,5 +1,6 @@
 """Let a generated route start idle if its gateway would serve it before its policies."""
 
+import copy
 from dataclasses import replace
 
 from gitops_rollout.api.policy.gateway import Gateway
@@ -30,5 +31,5 @@ def start_routes_idle(
             idle.append(successor.new.name)
     if not idle:
         return inputs
-    policy = replace(policy, gateway=policy.gateway.with_idle(idle))
+    policy = copy.replace(policy, gateway=policy.gateway.with_idle(idle))
     return replace(inputs, desired=replace(inputs.desired, policy=policy))

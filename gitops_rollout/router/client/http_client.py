@@ -18,7 +18,7 @@ from aiohttp import ClientError, ClientResponse, ClientSession, ClientTimeout, D
 from yarl import URL
 
 from gitops_rollout.api.errors import CredentialsRefused
-from gitops_rollout.api.policy.router_settings import RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterSettings, RouterTls
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterResponse
 from gitops_rollout.api.router.status import RouterStatus
 from gitops_rollout.infra.net.connector import OneShotConnector
@@ -72,26 +72,24 @@ class _Credentials:
         """Return the request's authentication and TLS arguments. Raise CredentialsRefused if unusable."""
         settings = call.settings
         options: dict[str, Any] = {}
-        if settings.token:
-            token = SecretReader(self._file(call, settings.token)).read()
+        if settings.auth.token_file:
+            token = SecretReader(self._file(call, settings.auth.token_file)).read()
             options["headers"] = {"Authorization": f"Bearer {token}"}
-        if settings.secure:
+        if settings.tls is not None:
             key = (call.namespace, settings)
             if key not in self._tls_contexts:
-                self._tls_contexts[key] = self._build_tls_context(call)
-            options |= {"ssl": self._tls_contexts[key], "server_hostname": settings.server_name or None}
+                self._tls_contexts[key] = self._build_tls_context(call, settings.tls)
+            options |= {"ssl": self._tls_contexts[key], "server_hostname": settings.tls.server_name}
         return options
 
-    def _build_tls_context(self, call: RouterCall) -> ssl.SSLContext:
-        settings, path_of = call.settings, partial(self._file, call)
+    def _build_tls_context(self, call: RouterCall, tls: RouterTls) -> ssl.SSLContext:
+        auth, path_of = call.settings.auth, partial(self._file, call)
         try:
-            context = create_tls_context(path_of(settings.authority) if settings.authority else None)
-            if settings.certificate:
-                context.load_cert_chain(path_of(settings.certificate), path_of(settings.key))
+            context = create_tls_context(path_of(tls.ca_file) if tls.ca_file else None)
+            if auth.certificate_file and auth.key_file:
+                context.load_cert_chain(path_of(auth.certificate_file), path_of(auth.key_file))
         except (OSError, ValueError) as error:
-            names = ", ".join(
-                name for name in (settings.authority, settings.certificate, settings.key) if name
-            )
+            names = ", ".join(name for name in (tls.ca_file, auth.certificate_file, auth.key_file) if name)
             raise CredentialsRefused(f"{names} cannot be used: {type(error).__name__}") from None
         return context
 
@@ -106,7 +104,7 @@ async def _call_router(client: ClientSession, credentials: _Credentials, call: R
     settings = call.settings
     try:
         url = URL.build(
-            scheme="https" if settings.secure else "http",
+            scheme="https" if settings.tls is not None else "http",
             host=call.router.address,
             port=settings.port,
             path=settings.path,

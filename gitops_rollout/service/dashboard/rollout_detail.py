@@ -1,7 +1,8 @@
 """Read the data for the page of one rollout from the output branch: steps, timeline, revisions and events."""
 
+import copy
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import groupby
 
 from gitops_rollout.api.impact import Impact
@@ -120,7 +121,9 @@ def _default_comparison(published: PublishedState, *, forward: bool) -> tuple[st
 def _shown_steps(kind: Kind, state: State, attempt: Attempt | None) -> tuple[Step, ...]:
     steps = attempt.steps if attempt is not None and state.offered is None else rollout_steps(kind, state)
     # A Service has no weights: its traffic follows the replicas.
-    return tuple(replace(step, traffic=None) for step in steps) if route_of(state).selects_pods else steps
+    return (
+        tuple(copy.replace(step, traffic=None) for step in steps) if route_of(state).selects_pods else steps
+    )
 
 
 def _stages(kind: Kind, state: State) -> tuple[Stage, ...]:

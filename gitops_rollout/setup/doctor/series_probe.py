@@ -4,10 +4,11 @@ A selector that matches nothing is rebuilt one matcher at a time. The first matc
 cause: the metric's name, a label that Prometheus does not store, or a value that no series has.
 """
 
+import copy
 import json
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from math import isnan
 
@@ -216,7 +217,7 @@ class SeriesProbe:
         """Return whether the check is an `itl` that has no value, and would pass without one."""
         if check.preset is not Preset.ITL or check.maximum is not None or check.minimum is not None:
             return False
-        first_tokens = replace(check, preset=Preset.TTFT)
+        first_tokens = copy.replace(check, preset=Preset.TTFT)
         if why_unmeasurable(first_tokens, subject) or self._values(
             build_check_query(check, subject, _WINDOW)
         ):

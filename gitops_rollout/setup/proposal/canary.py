@@ -4,6 +4,7 @@ The rules of strategies, routes and checks are not repeated here. Each option is
 and read like any other source, and `find_objections` collects the resulting refusals and warnings.
 """
 
+import copy
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -450,7 +451,7 @@ def explain_limits(
         return (frontend.explain_missing_frontend(spec), *reasons)
     if reasons or kind.under(Strategy.PARALLEL).parallel is None:
         return reasons or (f"a {key.kind} cannot run a second revision as a separate object",)
-    parallel = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames_graph=True)
+    parallel = copy.replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, renames=True)
     # A route would not help a graph that cannot run twice.
     if faults := list(kind.check_policy(spec, parallel)):
         return (_FALLBACK_REMEDY.sub("", faults[0].message),)

@@ -3,6 +3,7 @@
 For a lack of GPUs, downtime needs the user's consent. For such pods, it is proposed unless it was refused.
 """
 
+import copy
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -77,7 +78,7 @@ def avoid_conflicts(source: Source, cluster: ClusterFacts, canary: Canary, fitte
 
 def _list_conflicts(source: Source, cluster: ClusterFacts, canary: Canary) -> set[str | ObjectKey]:
     key = canary.key
-    policy = replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, capacity=canary.capacity)
+    policy = copy.replace(BUILT_IN_POLICY, strategy=Strategy.PARALLEL, capacity=canary.capacity)
     forecast = StepForecast(policy, source.kinds[key.kind].under(Strategy.PARALLEL), source.specs[key])
     written = source.passthrough.neighbours(key.namespace).of_kind("PersistentVolumeClaim")
     claims = cluster.optional_in("PersistentVolumeClaim", key.namespace) | dict(written)
@@ -151,7 +152,7 @@ def _list_limited(kind: Kind, spec: Spec, canary: Canary) -> Iterator[Canary]:
     counts = kind.counts(spec.controls)
     largest = max(_added(kind, spec, canary).values(), default=0)
     for surge in range(largest, 0 if canary.is_autoscaled else -1, -1):
-        capacity = Capacity(Amount(surge), Amount(0 if surge else 1))
+        capacity = Capacity(max_surge=Amount(surge), max_unavailable=Amount(0 if surge else 1))
         steps = tuple(_fit_step(step, counts, surge) for step in canary.steps)
         if can_limit(kind, spec, steps, capacity, canary.selected):
             size = surge_size(kind, spec, steps, capacity, canary.selected)

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Json, Object, mapping
 from gitops_rollout.api.policy.parsing import API_VERSION
+from gitops_rollout.api.policy.short_form import SHORT_CAPACITY
 from gitops_rollout.api.policy.soak import AUTO
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
@@ -107,7 +108,7 @@ def _capacity_lines(canary: Canary) -> Iterator[str]:
         yield from _comment("A single replica stops first, so nothing serves while a new revision loads.")
     elif canary.capacity.forbids_surge:
         yield from _comment("For lack of spare GPUs, stable gives up a replica before a new one starts.")
-    if limits := canary.capacity.to_json():
+    if limits := SHORT_CAPACITY.shorten(canary.capacity.to_json()):
         yield f"capacity: {_flow(limits)}"
 
 

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
 from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.policy.short_form import SHORT_CAPACITY
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
@@ -91,7 +92,7 @@ class WorkloadProposal:
             "steps": [step.to_json() for step in canary.steps],
             "engine": canary.checks.engine.value if canary.checks else None,
             "surgeGpus": canary.surge.gpus,
-            "capacity": canary.capacity.to_json(),
+            "capacity": SHORT_CAPACITY.shorten(canary.capacity.to_json()),
             "lacksRoom": canary.lacks_room,
             "merges": canary.merges,
             "notes": [

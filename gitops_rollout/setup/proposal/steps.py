@@ -145,8 +145,8 @@ def _build_policy(steps: Sequence[ProposedStep], selected: str, capacity: Capaci
     planned = []
     for step in steps:
         traffic = Traffic(weight=step.percent if selected else step.weight) if is_routed else None
-        planned.append(Step(step.name, Share(step.percent, True), traffic=traffic))
+        planned.append(Step(name=step.name, replicas=Share(step.percent, True), traffic=traffic))
     route = Gateway(
         parents=(), rules=(), component=selected, name="any", services=("any",) if selected else ()
     )
-    return Policy(tuple(planned), gateway=route if is_routed else None, capacity=capacity)
+    return Policy(steps=tuple(planned), gateway=route if is_routed else None, capacity=capacity)

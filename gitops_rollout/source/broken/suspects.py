@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.policy.calendar import Freeze
-from gitops_rollout.api.policy.calendar_schema import INVALID_FREEZE_REASON
+from gitops_rollout.api.policy.freezes import INVALID_FREEZE_REASON
 from gitops_rollout.api.policy.merge import LAST_POLICY_STAYS, PolicySelection, merge_policy, select_documents
 from gitops_rollout.api.policy.parsing import RolloutPolicy
 from gitops_rollout.api.problems import Problem
@@ -112,4 +112,4 @@ def assume_freezes(suspects: Iterable[Suspect]) -> Iterator[Freeze]:
 def assume_freeze(name: str, namespaces: tuple[str, ...]) -> Freeze:
     """Return the stand-in for a broken Freeze. Without `namespaces`, it freezes everything."""
     reason = "it cannot be read, so its namespaces are frozen; correct it or remove it"
-    return Freeze(name, reason=reason if namespaces else INVALID_FREEZE_REASON, namespaces=namespaces)
+    return Freeze(name=name, reason=reason if namespaces else INVALID_FREEZE_REASON, namespaces=namespaces)

@@ -30,7 +30,7 @@ from gitops_rollout.api.documents.load import Document, Limits
 from gitops_rollout.api.documents.load_errors import TEMPLATED
 from gitops_rollout.api.documents.templates import find_unrendered
 from gitops_rollout.api.json_values import Object, at, mapping, text
-from gitops_rollout.api.policy.calendar_schema import read_freeze
+from gitops_rollout.api.policy.freezes import read_freeze
 from gitops_rollout.api.policy.gateway import MODEL_ROUTE
 from gitops_rollout.api.policy.parsing import API_VERSION, GROUP, read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests

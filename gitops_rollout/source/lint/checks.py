@@ -12,7 +12,7 @@ from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, find_metric_source
 from gitops_rollout.api.metrics.presets import Preset
 from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
-from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicyFields, Proof, Step
+from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicySpec, Proof, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.planner.state.metric_subjects import subject_of_spec, why_unusable
 from gitops_rollout.planner.strategies.traits import strategy_traits
@@ -46,17 +46,20 @@ class LintContext:
     """Whether the settings are known, and observe no cluster."""
 
 
-def document_warnings(fields: PolicyFields) -> Iterator[Problem]:
+def document_warnings(fields: PolicySpec) -> Iterator[Problem]:
     """Warn about the checks of one document, whichever workload uses it."""
-    steps = fields.steps or ()
-    lists = {"checks": fields.checks, **{f"steps[{n}].checks": step.checks for n, step in enumerate(steps)}}
+    steps = fields.steps
+    lists = {
+        "checks": fields.default_checks,
+        **{f"steps[{n}].checks": step.checks for n, step in enumerate(steps)},
+    }
     for path, checks in lists.items():
-        for index, check in enumerate(checks or ()):
+        for index, check in enumerate(checks):
             for reason in why_cannot_fail(check):
                 yield _warn(f"{path}[{index}]", check, reason, "CHECK_CANNOT_FAIL")
-    if steps and all(step.checks is not None for step in steps):
-        used = {check.name for step in steps for check in step.checks or ()}
-        for index, check in enumerate(fields.checks or ()):
+    if all(step.is_written("checks") for step in steps):
+        used = {check.name for step in steps for check in step.checks}
+        for index, check in enumerate(fields.default_checks):
             if check.name not in used:
                 reason = "every step has its own checks, which replace this list; add it to theirs"
                 yield _warn(f"checks[{index}]", check, reason)

@@ -20,9 +20,9 @@ from gitops_rollout.api.policy.policy import (
     Cleanup,
     Deletion,
     Policy,
-    PolicyFields,
+    PolicySpec,
     Proof,
-    StepFields,
+    Step,
     Timeouts,
 )
 from gitops_rollout.api.policy.soak import AUTO
@@ -56,12 +56,12 @@ class PolicyUse:
         """The merged policy, without its route."""
         return merge_documents(self.documents, observed=bool(self.observed)).policy
 
-    def documents_that_set(self, attribute: str) -> list[tuple[PolicyDocument, PolicyFields]]:
+    def documents_that_set(self, attribute: str) -> list[tuple[PolicyDocument, PolicySpec]]:
         """Return the documents that set a field, with their fields. The first one counts."""
         return [
             (document, document.fields)
             for document in self.documents
-            if document.fields is not None and getattr(document.fields, attribute) is not None
+            if document.fields is not None and attribute in document.fields.model_fields_set
         ]
 
     @property
@@ -71,9 +71,9 @@ class PolicyUse:
         return first.routing.gateway if isinstance(first, RevisionRollout) and first.routing else None
 
     @property
-    def steps(self) -> Sequence[StepFields]:
+    def steps(self) -> Sequence[Step]:
         """The steps as written; none for the built-in step."""
-        return next((written.steps or () for _, written in self.documents_that_set("steps")), ())
+        return next((written.steps for _, written in self.documents_that_set("steps")), ())
 
     @property
     def is_parallel(self) -> bool:
@@ -101,7 +101,7 @@ class Rule:
 
     path: str
     attribute: str
-    """The attribute of `PolicyFields` that holds it; empty for a field of the RevisionRollout's route."""
+    """The attribute of `RolloutSpec` that holds it; empty for a field of the RevisionRollout's route."""
     is_ignored: Callable[[PolicyUse], object]
     message: str
 
@@ -136,22 +136,22 @@ def _sets_timeout(use: PolicyUse, name: str) -> bool:
 
 
 def _every_step_sets(use: PolicyUse, attribute: str) -> bool:
-    return bool(use.steps) and all(getattr(step, attribute) is not None for step in use.steps)
+    return bool(use.steps) and all(step.is_written(attribute) for step in use.steps)
 
 
 def _cannot_end_early(use: PolicyUse, own_soak: str | None) -> bool:
     """Return whether `Auto` shortens none of the steps that have it. `own_soak` is None if inherited."""
-    written = {step.name: step.soak for step in use.steps}
+    written = {step.name: step.written_soak for step in use.steps if step.is_written("soak")}
     steps = [step for step in use.policy.steps if step.has_auto_soak and written.get(step.name) == own_soak]
     return bool(steps) and not any(step.may_end_early(use.policy.proof) for step in steps)
 
 
 def _loses_checks_to_inherited_steps(use: PolicyUse) -> bool:
     """Return whether steps of another document replace the checks. `checks.py` covers one document."""
-    _, written = use.documents_that_set("checks")[0]
-    on_steps = {check.name for step in use.steps for check in step.checks or ()}
-    lost = any(check.name not in on_steps for check in written.checks or ())
-    return lost and written.steps is None and _every_step_sets(use, "checks")
+    _, written = use.documents_that_set("default_checks")[0]
+    on_steps = {check.name for step in use.steps for check in step.checks}
+    lost = any(check.name not in on_steps for check in written.default_checks)
+    return lost and not written.is_written("steps") and _every_step_sets(use, "checks")
 
 
 def _has_release_groups(use: PolicyUse) -> bool:
@@ -224,9 +224,9 @@ RULES: tuple[Rule, ...] = (
         "with one replica or one step, stable stays whole until the end anyway; remove it",
     ),
     Rule("capacity", "capacity", _is_recreated, "Recreate always stops all old pods first; remove it"),
-    Rule("renames", "renames_graph", _is_recreated, "Recreate keeps the Deployment's name; remove it"),
-    Rule("renames", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
-    Rule("renamesGraph", "renames_graph", lambda use: not use.is_parallel, _PARALLEL_ONLY),
+    Rule("renames", "renames", _is_recreated, "Recreate keeps the Deployment's name; remove it"),
+    Rule("renames", "renames", lambda use: not use.is_parallel, _PARALLEL_ONLY),
+    Rule("renamesGraph", "renames", lambda use: not use.is_parallel, _PARALLEL_ONLY),
     Rule(
         "retireDelay",
         "retire_delay",
@@ -251,7 +251,7 @@ RULES: tuple[Rule, ...] = (
     Rule("soak", "soak", lambda use: use.policy.soak and _every_step_sets(use, "soak"), _OWN_VALUES),
     Rule("soak", "soak", lambda use: _cannot_end_early(use, None), _NO_EVIDENCE),
     Rule("steps", "steps", lambda use: _cannot_end_early(use, AUTO), _NO_EVIDENCE),
-    Rule("gate", "gate", lambda use: _every_step_sets(use, "gate"), _OWN_VALUES),
+    Rule("gate", "default_gate", lambda use: _every_step_sets(use, "gate"), _OWN_VALUES),
     Rule(
         "cleanup",
         "cleanup",
@@ -266,7 +266,7 @@ RULES: tuple[Rule, ...] = (
     ),
     Rule(
         "checks",
-        "checks",
+        "default_checks",
         _loses_checks_to_inherited_steps,
         "every inherited step has its own checks, which replace this list; write the steps here, too",
     ),

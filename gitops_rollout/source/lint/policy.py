@@ -85,11 +85,11 @@ def lint_workload(
     """
     spec = forecast.spec
     fields = documents_by_field["steps"].fields if "steps" in documents_by_field else None
-    steps = fields.steps or () if fields is not None else ()
+    steps = fields.steps if fields is not None else ()
     context = LintContext(
         proof_known=has_metrics is not None or "proof" in documents_by_field,
         has_metrics=has_metrics,
-        steps_with_own_checks=frozenset(step.name for step in steps if step.checks is not None),
+        steps_with_own_checks=frozenset(step.name for step in steps if step.is_written("checks")),
         lacks_cluster=has_metrics is not None and not observes,
     )
     for warning in (

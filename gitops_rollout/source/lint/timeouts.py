@@ -23,19 +23,20 @@ def warn_of_dropped_timeouts(documents: Sequence[PolicyDocument]) -> Iterator[Pr
     setters = [
         (document.name, document.fields.timeouts)
         for document in documents
-        if document.fields is not None and document.fields.timeouts is not None
+        if document.fields is not None and document.fields.is_written("timeouts")
     ]
     if len(setters) < 2:
         return
     (_, effective), *shared = setters
-    decided = effective.written
+    decided = {*effective.model_fields_set}
     for policy_name, timeouts in shared:
         dropped = [
             f"{name}: {format_duration(getattr(timeouts, name))}"
             for name in TIMEOUT_FIELDS
-            if name in timeouts.written - decided and getattr(timeouts, name) != getattr(effective, name)
+            if name in timeouts.model_fields_set - decided
+            and getattr(timeouts, name) != getattr(effective, name)
         ]
-        decided |= timeouts.written
+        decided |= timeouts.model_fields_set
         if dropped:
             message = (
                 f"these timeouts replace all those of RolloutPolicy {policy_name}, so defaults apply instead "

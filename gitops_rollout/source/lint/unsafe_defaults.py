@@ -10,7 +10,9 @@ from gitops_rollout.api.text.wording import first_few
 
 def warn_of_unsafe_defaults(policy: Policy, *, has_cluster: bool) -> Iterator[Problem]:
     checks = (check for step in policy.steps for check in step.checks)
-    holding = sorted({check.name for check in checks if check.holds_by_default and not check.external})
+    holding = sorted(
+        {check.name for check in checks if not check.is_written("on_failure") and not check.external}
+    )
     if holding and policy.proof is Proof.CLUSTER:
         message = (
             f"if check {first_few(holding)} fails, the candidate keeps its traffic until someone aborts. "

@@ -212,7 +212,7 @@ def check_policy(name: str, policy: Policy) -> Iterator[Problem]:
             f"Parallel, {renaming}. Write strategy: Parallel and renames: Accepted, or strategy: Recreate"
         )
         yield problem("strategy", "POLICY_INVALID", message)
-    elif not policy.renames_graph:
+    elif not policy.renames:
         message = f"with Parallel, {renaming}. To accept that, write renames: Accepted"
         yield problem("strategy", "POLICY_INVALID", message)
     if workload_stem(name) is not None:

@@ -5,6 +5,7 @@ becomes a `Gateway` value with every default filled in, which is stored in the w
 of each value is recorded for `plan --explain-policy`.
 """
 
+import copy
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
@@ -146,12 +147,12 @@ def _resolve_http_route(merged: MergedPolicy, route_input: RouteInput) -> Merged
 
 
 def _without_route(merged: MergedPolicy, problems: Iterable[Problem]) -> MergedPolicy:
-    policy = replace(merged.policy, steps=without_traffic(merged.policy.steps))
+    policy = copy.replace(merged.policy, steps=without_traffic(merged.policy.steps))
     return replace(merged, policy=policy, problems=(*merged.problems, *problems))
 
 
 def _with_route(merged: MergedPolicy, gateway: Gateway, origins: Iterable[FieldOrigin]) -> MergedPolicy:
-    policy = replace(merged.policy, gateway=gateway, steps=with_default_traffic(merged.policy.steps))
+    policy = copy.replace(merged.policy, gateway=gateway, steps=with_default_traffic(merged.policy.steps))
     return replace(merged, policy=policy, origins=(*merged.origins, *origins, *_step_origins(merged.policy)))
 
 

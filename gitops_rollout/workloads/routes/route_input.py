@@ -3,8 +3,8 @@
 from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.gateway import HTTP_ROUTE, MODEL_ROUTE, Backend, Header
-from gitops_rollout.api.policy.gateway_schema import header_from_model, parse_backend
+from gitops_rollout.api.policy.gateway import DEFAULT_CANARY_HEADER, HTTP_ROUTE, MODEL_ROUTE, Backend, Header
+from gitops_rollout.api.policy.gateway_schema import parse_backend
 from gitops_rollout.api.policy.parsing import RouteFields
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import describe_absence
@@ -14,8 +14,6 @@ from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.routes.kthena.objects import RouterObjects
 from gitops_rollout.workloads.routes.neighbours import Neighbours, PodOwners
 from gitops_rollout.workloads.routes.pool_roles import Roles
-
-_DEFAULT_CANARY_HEADER = Header("x-canary", "true")
 
 
 def route_name(key: WorkloadKey, routing: RouteFields) -> str:
@@ -30,7 +28,7 @@ def further_route_name(key: WorkloadKey, replaced: str) -> str:
 
 def canary_header(routing: RouteFields) -> Header:
     written = routing.gateway.canary_header
-    return header_from_model(written) if written else _DEFAULT_CANARY_HEADER
+    return written or DEFAULT_CANARY_HEADER
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,8 @@ exceed that share, and must be supported by the gateway implementation, as its `
 A `beforeTraffic` check tests the new revision before it gets any weight, by requests with the canary header.
 """
 
+import copy
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from gitops_rollout.api.gateway_profiles import GatewayProfile
 from gitops_rollout.api.policy.gateway import Backend, Traffic
@@ -23,7 +23,9 @@ def with_default_traffic(steps: Sequence[Step]) -> tuple[Step, ...]:
     for step in steps:
         traffic = step.traffic or _default_traffic(step)
         result.append(
-            replace(step, traffic=replace(traffic, header=traffic.header or step.name in need_header))
+            copy.replace(
+                step, traffic=copy.replace(traffic, header=traffic.header or step.name in need_header)
+            )
         )
     return tuple(result)
 
@@ -41,7 +43,7 @@ def _steps_introducing_checks(steps: Sequence[Step]) -> set[str]:
 
 def without_traffic(steps: Sequence[Step]) -> tuple[Step, ...]:
     """Remove the traffic settings from the steps, for a workload without a route."""
-    return tuple(replace(step, traffic=None) for step in steps)
+    return tuple(copy.replace(step, traffic=None) for step in steps)
 
 
 def _default_traffic(step: Step) -> Traffic:

@@ -4,7 +4,7 @@ from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy, read_rollout
-from gitops_rollout.api.policy.policy import PolicyFields
+from gitops_rollout.api.policy.policy import PolicySpec
 
 KINDS = {"dgd": "DynamoGraphDeployment"}
 
@@ -23,6 +23,6 @@ def rollout(spec: str) -> RevisionRollout:
     return parsed
 
 
-def merged(spec: str, fleet: PolicyFields | None = None) -> MergedPolicy:
-    policies = {"fleet": RolloutPolicy("fleet", fleet or PolicyFields())}
+def merged(spec: str, fleet: PolicySpec | None = None) -> MergedPolicy:
+    policies = {"fleet": RolloutPolicy("fleet", fleet or PolicySpec())}
     return merge_policy(PolicySelection(rollout=rollout(spec), default="fleet"), policies)

@@ -1,16 +1,17 @@
 """Valid values for every field of a policy, taken from the schema."""
 
 from gitops_rollout.api.duration import DURATION_PATTERN
-from gitops_rollout.api.policy.schema import RolloutModel, TimeoutsModel
+from gitops_rollout.api.policy.parsing import RolloutSpec
+from gitops_rollout.api.policy.policy import Timeouts
 
-PROPERTIES = RolloutModel.model_json_schema()["properties"]
+PROPERTIES = RolloutSpec.model_json_schema()["properties"]
 NOT_MERGED = {"workload", "policyRef", "route", "gateway", "adopt"}
 EXAMPLES = {
     "steps": [["50%", "100%"]],
     "soak": ["0s", "7m", "Auto"],
     "checks": [["errors"]],
     "capacity": [{"maxSurge": 1}, {"maxUnavailable": 1}],
-    "timeouts": [{name: "7m"} for name in TimeoutsModel.model_json_schema()["properties"]],
+    "timeouts": [{name: "7m"} for name in Timeouts.model_json_schema()["properties"]],
     "windows": [[{"cron": "0 9 * * *", "duration": "8h", "tz": "UTC"}]],
     "releaseGroups": [[{"name": "workers", "components": ["prefill", "decode"]}]],
     "compatibility": [[{"edge": ["prefill", "decode"], "contract": "nixl"}]],

@@ -11,13 +11,12 @@ from pydantic import BaseModel, ValidationError
 
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.calendar import Freeze, Window, current_closure, next_closing_time
-from gitops_rollout.api.policy.calendar_schema import WindowModel, window_from_model
 from gitops_rollout.api.validation import validation_problems
 
 HOUR = 3600
 BERLIN = ZoneInfo("Europe/Berlin")
-OFFICE = Window("0 9 * * 1-5", 8 * HOUR, "Europe/Berlin")
-DAILY = Window("0 0 * * *", 24 * HOUR, "UTC")
+OFFICE = Window(cron="0 9 * * 1-5", duration=8 * HOUR, tz="Europe/Berlin")
+DAILY = Window(cron="0 0 * * *", duration=24 * HOUR, tz="UTC")
 
 crons = st.sampled_from(
     [
@@ -31,7 +30,7 @@ crons = st.sampled_from(
     ]
 )
 zones = st.sampled_from(["Europe/Berlin", "UTC", "America/New_York", "Australia/Lord_Howe", "Africa/Cairo"])
-windows = st.builds(Window, crons, st.integers(1, 40 * HOUR), zones)
+windows = st.builds(Window, cron=crons, duration=st.integers(1, 40 * HOUR), tz=zones)
 instants = st.one_of(
     st.datetimes(datetime(2026, 1, 1), datetime(2028, 1, 1)),
     st.datetimes(datetime(2026, 3, 28, 22), datetime(2026, 3, 29, 4)),
@@ -44,7 +43,13 @@ def freezes(draw: st.DrawFn) -> Freeze:
     start = draw(st.none() | instants)
     length = draw(st.none() | st.integers(1, 90 * 86_400))
     end = (start or datetime(2026, 6, 1, tzinfo=UTC)) + timedelta(seconds=length) if length else None
-    return Freeze("own", start, end, "a reason", draw(st.sampled_from([(), ("serving",), ("other",)])))
+    return Freeze(
+        name="own",
+        start=start,
+        end=end,
+        reason="a reason",
+        namespaces=draw(st.sampled_from([(), ("serving",), ("other",)])),
+    )
 
 
 def berlin(text: str, fold: int = 0) -> datetime:
@@ -74,18 +79,18 @@ def test_office_hours_are_monday_to_friday_from_nine_to_five(now: str, until: st
 
 @pytest.mark.parametrize("sunday", ["0", "7", "SUN", "sun"])
 def test_zero_and_seven_are_sunday(sunday: str) -> None:
-    window = Window(f"0 0 * * {sunday}", HOUR, "UTC")
+    window = Window(cron=f"0 0 * * {sunday}", duration=HOUR, tz="UTC")
     assert current_closure([window], [], "serving", utc("2026-12-06T00:30")) is None
 
 
 def test_a_day_matches_by_date_or_by_weekday_where_both_are_restricted() -> None:
-    window = Window("0 0 13 * 5", HOUR, "UTC")
+    window = Window(cron="0 0 13 * 5", duration=HOUR, tz="UTC")
     assert window.next_start(utc("2026-12-01T00:00")) == utc("2026-12-04T00:00")
     assert window.next_start(utc("2026-12-12T00:00")) == utc("2026-12-13T00:00")
 
 
 def test_a_window_in_the_hour_that_is_skipped_opens_when_the_hour_is_over() -> None:
-    night = Window("30 2 * * *", HOUR, "Europe/Berlin")
+    night = Window(cron="30 2 * * *", duration=HOUR, tz="Europe/Berlin")
     assert night.next_start(berlin("2026-03-29T01:00")) == utc("2026-03-29T01:00")
     assert night.end(utc("2026-03-29T01:00")) == utc("2026-03-29T02:00")
 
@@ -103,12 +108,12 @@ def test_a_window_in_the_hour_that_is_skipped_opens_when_the_hour_is_over() -> N
 def test_a_window_in_the_hour_that_is_repeated_opens_once_and_for_real_time(
     now: datetime, is_open: bool
 ) -> None:
-    night = Window("30 2 * * *", HOUR, "Europe/Berlin")
+    night = Window(cron="30 2 * * *", duration=HOUR, tz="Europe/Berlin")
     assert (current_closure([night], [], "serving", now) is None) == is_open
 
 
 def test_from_the_second_pass_of_the_repeated_hour_the_next_window_is_tomorrow() -> None:
-    night = Window("30 2 * * *", HOUR, "Europe/Berlin")
+    night = Window(cron="30 2 * * *", duration=HOUR, tz="Europe/Berlin")
     assert night.next_start(berlin("2026-10-25T02:10", fold=1)) == utc("2026-10-26T01:30")
 
 
@@ -117,12 +122,15 @@ def test_from_the_second_pass_of_the_repeated_hour_the_next_window_is_tomorrow()
     [("2026-03-29T00:30", "2026-03-29T09:00"), ("2026-10-25T00:30", "2026-10-25T07:00")],
 )
 def test_window_duration_is_elapsed_time_across_dst_changes(now: str, end: str) -> None:
-    night = Window("0 0 * * *", 8 * HOUR, "Europe/Berlin")
+    night = Window(cron="0 0 * * *", duration=8 * HOUR, tz="Europe/Berlin")
     assert next_closing_time([night], [], "serving", berlin(now)) == berlin(end)
 
 
 def test_windows_that_overlap_add_up() -> None:
-    morning, noon = Window("0 8 * * *", 4 * HOUR, "UTC"), Window("0 11 * * *", 4 * HOUR, "UTC")
+    morning, noon = (
+        Window(cron="0 8 * * *", duration=4 * HOUR, tz="UTC"),
+        Window(cron="0 11 * * *", duration=4 * HOUR, tz="UTC"),
+    )
     assert next_closing_time([morning, noon], [], "serving", utc("2026-12-01T09:00")) == utc(
         "2026-12-01T15:00"
     )
@@ -175,7 +183,7 @@ def test_minimum_and_maximum_dates_are_closed(now: datetime) -> None:
 )
 def test_invalid_window_raises(cron: str, duration: int, tz: str, message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        Window(cron, duration, tz)
+        Window(cron=cron, duration=duration, tz=tz)
 
 
 @given(windows)
@@ -229,7 +237,7 @@ def test_the_zone_of_the_clock_does_not_matter(window: Window, now: datetime, zo
 
 
 class Holder(BaseModel):
-    windows: list[WindowModel]
+    windows: list[Window]
 
 
 def problems(written: Json) -> list[tuple[str, str]]:
@@ -244,7 +252,7 @@ def problems(written: Json) -> list[tuple[str, str]]:
 
 def test_window_is_parsed_from_a_policy() -> None:
     written: Json = {"cron": "0 9 * * 1-5", "duration": "8h", "tz": "Europe/Berlin"}
-    assert window_from_model(WindowModel.model_validate(written)) == OFFICE
+    assert Window.model_validate(written) == OFFICE
 
 
 @pytest.mark.parametrize(

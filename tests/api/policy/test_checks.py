@@ -10,10 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pydantic import BaseModel, ValidationError
 
-from gitops_rollout.api.json_values import Json
+from gitops_rollout.api.json_values import Json, mapping
 from gitops_rollout.api.metrics.engines import Engine, match_engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject
 from gitops_rollout.api.metrics.presets import MEASURES, QUERIES, Preset
+from gitops_rollout.api.policy.check_entries import CheckEntry, check_faults
 from gitops_rollout.api.policy.checks import (
     PLACEHOLDERS,
     Check,
@@ -24,24 +25,30 @@ from gitops_rollout.api.policy.checks import (
     describe_check,
     why_engine_unsupported,
 )
-from gitops_rollout.api.policy.checks_schema import CheckEntry, check_faults, check_from_model
 from gitops_rollout.api.validation import validation_problems
 
 CHAT = QuerySubject("serving", "chat", "r1a2b3c", Engine.VLLM)
-TTFT = Check("ttft", preset=Preset.TTFT, maximum=2)
-CUSTOM_CHECK = Check("own", query="sum(rate(errors_total{{pods}}[{window}]))", maximum=0.01)
+TTFT = Check(name="ttft", preset=Preset.TTFT, maximum=2)
+CUSTOM_CHECK = Check(name="own", query="sum(rate(errors_total{{pods}}[{window}]))", maximum=0.01)
 
 numbers = st.floats(-1e9, 1e9)
 checks = st.one_of(
     st.builds(
         Check,
-        st.from_regex(r"[a-z]([-a-z0-9]{0,20}[a-z0-9])?", fullmatch=True),
+        name=st.from_regex(r"[a-z]([-a-z0-9]{0,20}[a-z0-9])?", fullmatch=True),
         query=st.sampled_from(["up", 'up{a="{workload}"}', "sum(x{{pods}})", "1"]),
         maximum=numbers,
         on_failure=st.sampled_from(OnFailure),
     ),
     st.builds(
-        lambda pair, low, high: Check("own", None, pair[0], pair[1], max(low, high), min(low, high)),
+        lambda pair, low, high: Check(
+            name="own",
+            query=None,
+            preset=pair[0],
+            engine=pair[1],
+            maximum=max(low, high),
+            minimum=min(low, high),
+        ),
         st.sampled_from(sorted(pair for pair in QUERIES if pair[0] is not Preset.ANSWERS)),
         numbers,
         numbers,
@@ -54,7 +61,7 @@ class Holder(BaseModel):
 
 
 def parse_checks(*written: Json) -> list[Check]:
-    return [check_from_model(model) for model in Holder.model_validate({"checks": list(written)}).checks]
+    return Holder.model_validate({"checks": list(written)}).checks
 
 
 def problems(written: Json) -> list[tuple[str, str]]:
@@ -71,21 +78,30 @@ def test_answers_only_compares_with_stable() -> None:
     (check,) = parse_checks({"preset": "answers", "lowTraffic": "Pass"})
     assert (check.maximum, check.max_ratio, Check.from_json(check.to_json())) == (None, 3, check)
     with pytest.raises(ValueError, match="write maxRatio"):
-        Check("own", preset=Preset.ANSWERS, maximum=0.05)
+        Check(name="own", preset=Preset.ANSWERS, maximum=0.05)
 
 
 @pytest.mark.parametrize("preset", sorted({*Preset} - {Preset.ANSWERS}))
 def test_a_preset_by_its_name_has_its_default_limit(preset: Preset) -> None:
     assert parse_checks(preset.value) == [
-        Check(preset.value, preset=preset, maximum=MEASURES[preset].default_max)
+        Check(name=preset.value, preset=preset, maximum=MEASURES[preset].default_max)
     ]
 
 
 def test_a_preset_takes_other_limits() -> None:
     assert parse_checks(
         {"preset": "ttft", "engine": "VLLM", "max": 3, "onFailure": "Rollback", "name": "slow"}
-    ) == [Check("slow", None, Preset.TTFT, Engine.VLLM, 3, on_failure=OnFailure.ROLLBACK)]
-    assert parse_checks({"preset": "ttft", "min": 1}) == [Check("ttft", preset=Preset.TTFT, minimum=1)]
+    ) == [
+        Check(
+            name="slow",
+            query=None,
+            preset=Preset.TTFT,
+            engine=Engine.VLLM,
+            maximum=3,
+            on_failure=OnFailure.ROLLBACK,
+        )
+    ]
+    assert parse_checks({"preset": "ttft", "min": 1}) == [Check(name="ttft", preset=Preset.TTFT, minimum=1)]
 
 
 def test_custom_check_is_parsed() -> None:
@@ -154,6 +170,7 @@ def test_options_are_read_and_stored(written, fields) -> None:
 
 def test_stored_share_limit_of_one_is_still_readable() -> None:
     stored = {"name": "errors", "preset": "errors", "max": 1, "noData": "Hold", "onFailure": "Hold"}
+    stored |= {"lowTraffic": "Hold", "external": False, "beforeTraffic": False}
     assert Check.from_json(stored).to_json() == stored
 
 
@@ -225,7 +242,7 @@ def test_unknown_placeholder_error_lists_the_known_ones() -> None:
 @pytest.mark.parametrize("preset", list(Preset))
 @pytest.mark.parametrize("engine", list(Engine))
 def test_every_preset_of_every_engine_is_a_query_or_a_refusal(preset: Preset, engine: Engine) -> None:
-    check = Check("own", preset=preset, max_ratio=2)
+    check = Check(name="own", preset=preset, max_ratio=2)
     subject = QuerySubject("serving", "chat", "r1a2b3c", engine)
     if (preset, engine) == (Preset.ITL, Engine.LLAMACPP):
         promql_parser.parse(build_check_query(check, subject, 1800))
@@ -261,7 +278,7 @@ def test_stable_is_a_placeholder_but_not_as_a_label() -> None:
 
 
 def test_the_engine_of_the_check_comes_before_that_of_the_workload() -> None:
-    custom = Check("own", preset=Preset.TTFT, engine=Engine.SGLANG, maximum=1)
+    custom = Check(name="own", preset=Preset.TTFT, engine=Engine.SGLANG, maximum=1)
     assert "sglang:" in build_check_query(custom, CHAT, 60)
     assert "vllm:" in build_check_query(TTFT, CHAT, 60)
 
@@ -277,7 +294,7 @@ def test_substituted_names_cannot_escape_their_quotes(
     namespace: str, workload: str, revision: str, window: int
 ) -> None:
     query = "up{a='{workload}',b=\"{revision}\",c=`{namespace}`,{pods}}"
-    custom = Check("own", query=query, maximum=1)
+    custom = Check(name="own", query=query, maximum=1)
     parsed = promql_parser.parse(
         build_check_query(custom, QuerySubject(namespace, workload, revision), window)
     )
@@ -288,7 +305,7 @@ def test_substituted_names_cannot_escape_their_quotes(
 
 
 def test_substituted_values_are_not_expanded_again() -> None:
-    custom = Check("own", query='up{a="{namespace}"}', maximum=1)
+    custom = Check(name="own", query='up{a="{namespace}"}', maximum=1)
     assert (
         build_check_query(custom, QuerySubject("{workload}", "chat", "r1"), 60) == r'up{a="\x7bworkload\x7d"}'
     )
@@ -298,13 +315,16 @@ def test_substituted_values_are_not_expanded_again() -> None:
     ("check", "line"),
     [
         (TTFT, "ttft: p95 time to first token at most 2 s over 30m"),
-        (Check("e", preset=Preset.ERRORS, maximum=0.01), "e: share of failed requests at most 0.01 over 30m"),
         (
-            Check("i", preset=Preset.ITL, maximum=0.2, minimum=0.1),
+            Check(name="e", preset=Preset.ERRORS, maximum=0.01),
+            "e: share of failed requests at most 0.01 over 30m",
+        ),
+        (
+            Check(name="i", preset=Preset.ITL, maximum=0.2, minimum=0.1),
             "i: p95 inter-token latency at least 0.1 s and at most 0.2 s over 30m",
         ),
         (CUSTOM_CHECK, "own: its query at most 0.01 over 30m"),
-        (Check("n", query="up", minimum=1), "n: its query at least 1"),
+        (Check(name="n", query="up", minimum=1), "n: its query at least 1"),
     ],
 )
 def test_check_is_described_in_one_line(check: Check, line: str) -> None:
@@ -335,7 +355,8 @@ def test_a_check_reads_back_from_the_rollout_file(check: Check) -> None:
 
 def test_a_recorded_check_is_plain_and_readable() -> None:
     assert TTFT.to_json() == {
-        "name": "ttft", "preset": "ttft", "max": 2, "noData": "Hold", "onFailure": "Hold"
+        "name": "ttft", "preset": "ttft", "max": 2, "noData": "Hold", "onFailure": "Hold",
+        "lowTraffic": "Hold", "external": False, "beforeTraffic": False,
     }  # fmt: skip
 
 
@@ -352,6 +373,8 @@ fields = st.sampled_from(["name", "query", "preset", "engine", "max", "min", "no
 def test_arbitrary_check_raises_only_value_error(written: Json) -> None:
     with suppress(ValueError):
         assert Check.from_json(written).no_data is NoData.HOLD
+    with suppress(ValueError):
+        assert Check.from_json(TTFT.to_json() | mapping(written)).no_data is NoData.HOLD
     problems(written)
 
 

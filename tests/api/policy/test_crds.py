@@ -8,7 +8,8 @@ import pytest
 from gitops_rollout.api.documents.emit import emit
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.crds import build_crds
-from gitops_rollout.api.policy.schema import PolicyModel, RolloutModel
+from gitops_rollout.api.policy.parsing import RolloutSpec
+from gitops_rollout.api.policy.policy import PolicySpec
 from tests.api.policy.crd_schemas import BY_KIND, schema, valid
 
 FOLDER = Path(__file__).parents[3] / "manifests" / "crds"
@@ -41,10 +42,8 @@ def test_every_field_has_a_description(kind: str) -> None:
     assert all(text(at(field, "description")) for field in fields.values())
 
 
-@pytest.mark.parametrize(
-    ("kind", "model"), [("RolloutPolicy", PolicyModel), ("RevisionRollout", RolloutModel)]
-)
-def test_a_definition_has_every_field_that_is_read(kind: str, model: type[PolicyModel]) -> None:
+@pytest.mark.parametrize(("kind", "model"), [("RolloutPolicy", PolicySpec), ("RevisionRollout", RolloutSpec)])
+def test_a_definition_has_every_field_that_is_read(kind: str, model: type[PolicySpec]) -> None:
     fields = mapping(at(schema(kind), "properties", "spec", "properties"))
     assert len(fields) == len(model.model_fields)
 

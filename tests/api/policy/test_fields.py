@@ -3,12 +3,11 @@
 The values come from the CRD's schema, so a new number, duration, flag or choice is tested without an edit.
 """
 
-import dataclasses
 import json
 
 import pytest
 
-from gitops_rollout.api.policy.fields import Weaker
+from gitops_rollout.api.policy.fields import Ranking, Weaker
 from gitops_rollout.api.policy.merge import merge_documents
 from gitops_rollout.api.policy.parsing import read_rollout
 from gitops_rollout.api.policy.policy import (
@@ -16,9 +15,7 @@ from gitops_rollout.api.policy.policy import (
     POLICY_FIELDS,
     TIMEOUT_FIELDS,
     Policy,
-    PolicyFields,
 )
-from gitops_rollout.api.policy.schema import TimeoutsModel
 from gitops_rollout.api.policy.weakening import find_weakenings
 from tests.api.policy.field_values import EXAMPLES, NOT_MERGED, PROPERTIES, values_of
 
@@ -30,10 +27,12 @@ def merged(**spec):
     return merge_documents([rollout], observed=False).policy
 
 
-def test_the_schema_and_the_declarations_have_the_same_fields():
-    assert {field.name for field in DOCUMENT_FIELDS.values()} == PROPERTIES.keys() - NOT_MERGED - {"renames"}
-    assert DOCUMENT_FIELDS.keys() == {field.name for field in dataclasses.fields(PolicyFields)}
-    assert TIMEOUT_FIELDS.keys() == TimeoutsModel.model_fields.keys()
+def test_every_field_of_the_schema_is_merged():
+    assert {field.key for field in DOCUMENT_FIELDS.values()} == PROPERTIES.keys() - NOT_MERGED - {"renames"}
+
+
+def test_every_stored_field_declares_what_weakens_it():
+    assert [name for name, field in {**POLICY_FIELDS, **TIMEOUT_FIELDS}.items() if field.weaker is None] == []
 
 
 @pytest.mark.parametrize("name", sorted(PROPERTIES.keys() - NOT_MERGED))
@@ -46,9 +45,9 @@ def test_each_written_value_gives_its_own_policy_and_survives_storing(name):
         assert Policy.from_json(json.loads(json.dumps(policy.to_json()))) == policy
 
 
-@pytest.mark.parametrize("name", [f.name for f in POLICY_FIELDS.values() if f.name not in NOT_MERGED])
+@pytest.mark.parametrize("name", [f.key for f in POLICY_FIELDS.values() if f.key not in NOT_MERGED])
 def test_a_field_weakens_the_policy_only_if_it_is_declared_to(name):
-    (field,) = (field for field in POLICY_FIELDS.values() if field.name == name)
+    (field,) = (field for field in POLICY_FIELDS.values() if field.key == name)
     policies = [merged(), *(merged(**{name: value}) for value in values_of(name))]
     found = [find_weakenings(policies, policy, {}) for policy in policies]
     # The steps inherit the soak, and Recreate sets the capacity.
@@ -57,8 +56,8 @@ def test_a_field_weakens_the_policy_only_if_it_is_declared_to(name):
 
 def test_a_ranking_has_every_choice():
     for field in POLICY_FIELDS.values():
-        if isinstance(field.weaker, tuple):
-            assert sorted(field.weaker) == sorted(values_of(field.name))
+        if isinstance(field.weaker, Ranking):
+            assert sorted(field.weaker.choices) == sorted(values_of(field.key))
 
 
 def test_stored_keys_keep_their_order():

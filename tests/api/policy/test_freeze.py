@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Closure, Freeze, Window, current_closure, next_closing_time
-from gitops_rollout.api.policy.calendar_schema import read_freeze
+from gitops_rollout.api.policy.freezes import read_freeze
 
-ALWAYS = Freeze("always")
+ALWAYS = Freeze(name="always")
 
 
 def document(spec: str) -> Object:
@@ -30,7 +30,9 @@ def december(day: int, hour: int = 0) -> datetime:
     return datetime(2026, 12, day, hour, tzinfo=UTC)
 
 
-YEAR_END = Freeze("year-end", december(20), december(30), "year end", ("serving",))
+YEAR_END = Freeze(
+    name="year-end", start=december(20), end=december(30), reason="year end", namespaces=("serving",)
+)
 
 
 def test_freeze_is_parsed_and_converted_to_utc() -> None:
@@ -39,11 +41,11 @@ def test_freeze_is_parsed_and_converted_to_utc() -> None:
         " reason: year end, namespaces: [serving]}"
     )
     assert freeze(written) == Freeze(
-        "year-end",
-        datetime(2026, 12, 19, 23, tzinfo=UTC),
-        datetime(2027, 1, 2, 7, tzinfo=UTC),
-        "year end",
-        ("serving",),
+        name="year-end",
+        start=datetime(2026, 12, 19, 23, tzinfo=UTC),
+        end=datetime(2027, 1, 2, 7, tzinfo=UTC),
+        reason="year end",
+        namespaces=("serving",),
     )
 
 
@@ -113,20 +115,20 @@ def test_a_freeze_closes_its_namespaces_from_its_start_to_its_end(
 
 
 def test_a_freeze_closes_an_open_window_at_its_start() -> None:
-    week = Window("0 0 * * 0", 7 * 86_400, "UTC")
+    week = Window(cron="0 0 * * 0", duration=7 * 86_400, tz="UTC")
     assert next_closing_time([week], [YEAR_END], "serving", december(14)) == december(20)
     assert next_closing_time([week], [YEAR_END], "other", december(14)) is None
 
 
 def test_after_a_freeze_the_next_window_opens() -> None:
-    office = Window("0 9 * * 1-5", 3600, "UTC")
+    office = Window(cron="0 9 * * 1-5", duration=3600, tz="UTC")
     assert current_closure([office], [YEAR_END], "serving", december(20)) == Closure(
         'freeze year-end (year end); outside the windows "0 9 * * 1-5" for 1h UTC', december(30, 9)
     )
 
 
 def test_adjacent_freezes_form_one_closure() -> None:
-    after = Freeze("after", december(30), december(31))
+    after = Freeze(name="after", start=december(30), end=december(31))
     closure = current_closure([], [after, YEAR_END], "serving", december(25))
     assert closure == Closure("freeze year-end (year end)", december(31), december(20))
 
@@ -135,13 +137,13 @@ def test_closure_with_an_open_ended_freeze_has_no_end() -> None:
     assert current_closure([], [YEAR_END, ALWAYS], "serving", december(25)) == Closure(
         "freeze year-end (year end); freeze always", None
     )
-    later = Freeze("later", december(30))
+    later = Freeze(name="later", start=december(30))
     closure = current_closure([], [YEAR_END, later], "serving", december(25))
     assert closure == Closure(str(YEAR_END), None, december(20))
 
 
 def test_freeze_description_is_one_bounded_line() -> None:
-    hostile = Freeze("a\n\n# b", reason="c\r\n\x85d" + "e" * 10_000)
+    hostile = Freeze(name="a\n\n# b", reason="c\r\n\x85d" + "e" * 10_000)
     assert "\n" not in str(hostile)
     assert len(str(hostile)) < 500
 
@@ -152,7 +154,7 @@ def test_freeze_description_is_one_bounded_line() -> None:
 )
 def test_invalid_freeze_raises(start: datetime, end: datetime | None) -> None:
     with pytest.raises(ValueError, match=r"until|offset"):
-        Freeze("own", start, end)
+        Freeze(name="own", start=start, end=end)
 
 
 anything = st.recursive(

@@ -1,6 +1,5 @@
 """Test the precedence of policy sources, which are merged field by field."""
 
-from dataclasses import fields as names_of
 from dataclasses import replace
 
 import pytest
@@ -11,12 +10,12 @@ from gitops_rollout.api.policy.merge import MergedPolicy, PolicySelection, merge
 from gitops_rollout.api.policy.parsing import RevisionRollout, RolloutPolicy
 from gitops_rollout.api.policy.policy import (
     BUILT_IN_POLICY,
+    DOCUMENT_FIELDS,
     Deletion,
     GateMode,
-    PolicyFields,
+    PolicySpec,
     Proof,
     Step,
-    StepFields,
 )
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.weakening import find_weakenings
@@ -31,17 +30,20 @@ LEVELS = [
     "RolloutPolicy last (pipeline default)",
     "built-in",
 ]
-HALF = (StepFields("half", Share(50, percent=True)), StepFields("all", Share(100, percent=True), soak=7))
+HALF = (
+    Step(name="half", replicas=Share(50, percent=True)),
+    Step(name="all", replicas=Share(100, percent=True), soak=7),
+)
 
 
-def merged(*written: PolicyFields) -> MergedPolicy:
+def merged(*written: PolicySpec) -> MergedPolicy:
     """Merge one PolicyFields for each of the five levels above the built-in policy."""
     own, ref, note, near, last = written
     policies = {
         "ref": RolloutPolicy("ref", ref),
         "note": RolloutPolicy("note", note),
         "near": RolloutPolicy("near", near, for_folder=True, file="specs/team/p.yaml"),
-        "far": RolloutPolicy("far", PolicyFields(soak=999), for_folder=True, file="specs/p.yaml"),
+        "far": RolloutPolicy("far", PolicySpec(soak=999), for_folder=True, file="specs/p.yaml"),
         "last": RolloutPolicy("last", last),
     }
     rollout = RevisionRollout("own", CHAT, "ref", own)
@@ -55,7 +57,7 @@ def origin(explained: MergedPolicy, field: str) -> str:
 @pytest.mark.parametrize("first", range(6))
 def test_the_first_level_that_writes_a_field_decides_it(first: int) -> None:
     written = [
-        PolicyFields(soak=level + 1, deletion=Deletion.KEEP) if level >= first else PolicyFields()
+        PolicySpec(soak=level + 1, deletion=Deletion.KEEP) if level >= first else PolicySpec()
         for level in range(5)
     ]
     explained = merged(*written)
@@ -65,11 +67,11 @@ def test_the_first_level_that_writes_a_field_decides_it(first: int) -> None:
 
 def test_each_field_is_decided_on_its_own() -> None:
     explained = merged(
-        PolicyFields(),
-        PolicyFields(suspend=False),
-        PolicyFields(suspend=True),
-        PolicyFields(steps=HALF),
-        PolicyFields(soak=5),
+        PolicySpec(),
+        PolicySpec(suspend=False),
+        PolicySpec(suspend=True),
+        PolicySpec(steps=HALF),
+        PolicySpec(soak=5),
     )
     assert [step.soak for step in explained.policy.steps] == [5, 7]
     assert [origin(explained, field) for field in ("suspend", "steps", "soak")] == [
@@ -87,14 +89,16 @@ def test_without_anything_the_built_in_policy_holds() -> None:
 
 @given(
     st.lists(
-        st.builds(PolicyFields, soak=st.none() | st.integers(0, 99), suspend=st.none() | st.booleans()),
+        st.fixed_dictionaries({}, optional={"soak": st.integers(0, 99), "suspend": st.booleans()}).map(
+            lambda written: PolicySpec(**written)
+        ),
         min_size=5,
         max_size=5,
     )
 )
-def test_every_field_is_explained_with_the_value_that_holds(written: list[PolicyFields]) -> None:
+def test_every_field_is_explained_with_the_value_that_holds(written: list[PolicySpec]) -> None:
     explained = merged(*written)
-    assert len(explained.origins) == len(names_of(PolicyFields))
+    assert len(explained.origins) == len(DOCUMENT_FIELDS)
     assert {entry.field: entry.value for entry in explained.origins}["suspend"] == str(
         explained.policy.suspend
     ).lower()
@@ -103,7 +107,7 @@ def test_every_field_is_explained_with_the_value_that_holds(written: list[Policy
 @pytest.mark.parametrize(
     "wish",
     [
-        PolicySelection(rollout=RevisionRollout("own", CHAT, "gone", PolicyFields())),
+        PolicySelection(rollout=RevisionRollout("own", CHAT, "gone", PolicySpec())),
         PolicySelection(rollout=RevisionRollout("own", CHAT, None, None)),
         PolicySelection(annotation="gone"),
         PolicySelection(annotation="refused"),
@@ -122,8 +126,8 @@ def test_missing_or_refused_policy_is_reported_as_unknown(wish: PolicySelection)
 )
 def test_folder_policy_matches_whole_path_segments(file: str, soak: int) -> None:
     policies = {
-        "one": RolloutPolicy("one", PolicyFields(soak=1), for_folder=True, file="specs/p.yaml"),
-        "two": RolloutPolicy("two", PolicyFields(soak=2), for_folder=True, file="specs/team/p.yaml"),
+        "one": RolloutPolicy("one", PolicySpec(soak=1), for_folder=True, file="specs/p.yaml"),
+        "two": RolloutPolicy("two", PolicySpec(soak=2), for_folder=True, file="specs/team/p.yaml"),
     }
     assert merge_policy(PolicySelection(file), policies).policy.soak == soak
     assert (
@@ -137,19 +141,19 @@ def test_folder_policy_matches_whole_path_segments(file: str, soak: int) -> None
 
 def test_steps_without_a_soak_inherit_the_policy_soak() -> None:
     explained = merge_policy(
-        PolicySelection(default="a"), {"a": RolloutPolicy("a", PolicyFields(steps=HALF, soak=60))}
+        PolicySelection(default="a"), {"a": RolloutPolicy("a", PolicySpec(steps=HALF, soak=60))}
     )
     assert explained.policy.steps == (
-        Step("half", Share(50, percent=True), 60),
-        Step("all", Share(100, percent=True), 7),
+        Step(name="half", replicas=Share(50, percent=True), soak=60),
+        Step(name="all", replicas=Share(100, percent=True), soak=7),
     )
 
 
 def test_origins_show_the_safe_values_after_a_conflict() -> None:
-    automatic = PolicyFields(
-        gate=GateMode.AUTOMATIC, deletion=Deletion.AUTOMATIC, proof=Proof.CLUSTER, soak=60
+    automatic = PolicySpec(
+        default_gate=GateMode.AUTOMATIC, deletion=Deletion.AUTOMATIC, proof=Proof.CLUSTER, soak=60
     )
-    result = merged(PolicyFields(proof=Proof.MANUAL), automatic, *[PolicyFields()] * 3)
+    result = merged(PolicySpec(proof=Proof.MANUAL), automatic, *[PolicySpec()] * 3)
     shown = {origin.field: (origin.value, origin.origin) for origin in result.origins}
     fallback = "built-in, because the documents conflict"
     assert (shown["gate"], shown["deletion"]) == (("Merge", fallback), ("Gate", fallback))
@@ -159,7 +163,7 @@ def test_origins_show_the_safe_values_after_a_conflict() -> None:
 
 def test_a_written_soak_stays_a_minimum_beside_an_inherited_auto():
     def with_soak(soak):
-        return merged(PolicyFields(steps=HALF), PolicyFields(soak=soak), *[PolicyFields()] * 3).policy
+        return merged(PolicySpec(steps=HALF), PolicySpec(soak=soak), *[PolicySpec()] * 3).policy
 
     assert [step.written_soak for step in with_soak("Auto").steps] == ["Auto", 7]
     assert find_weakenings([with_soak(600)], with_soak("Auto"), {}) == ("soak 10m → Auto at step half",)

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
-from gitops_rollout.api.policy.policy import GateMode, PolicyFields, StepFields
+from gitops_rollout.api.policy.policy import GateMode, PolicySpec, Step
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.workload import WorkloadKey
 
@@ -20,7 +20,7 @@ def document(spec: str) -> Object:
     return loaded.value
 
 
-def fields(spec: str) -> PolicyFields:
+def fields(spec: str) -> PolicySpec:
     policy, problems = read_policy(document(spec))
     assert (problems, policy.name) == ((), "own")
     assert policy.fields is not None
@@ -41,12 +41,12 @@ def test_short_steps_equal_their_long_form() -> None:
 
 def test_long_step_is_parsed() -> None:
     written = fields("{steps: [{name: all, replicas: 100%, soak: 1h, gate: Merge}]}").steps
-    assert written == (StepFields("all", Share(100, percent=True), 3600, GateMode.MERGE),)
+    assert written == (Step(name="all", replicas=Share(100, percent=True), soak=3600, gate=GateMode.MERGE),)
 
 
 @pytest.mark.parametrize("spec", ["{}", "", "{steps: null, soak: null, suspend: null}"])
 def test_omitted_fields_stay_unset(spec: str) -> None:
-    assert fields(spec) == PolicyFields()
+    assert fields(spec) == PolicySpec()
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,10 @@ def policies(draw: st.DrawFn) -> Policy:
     named = draw(st.lists(names, min_size=len(steps), max_size=len(steps), unique=True))
     soaks = draw(st.lists(st.integers(0, 10**6), min_size=len(steps), max_size=len(steps)))
     return Policy(
-        steps=tuple(Step(*row) for row in zip(named, steps, soaks, strict=True)),
+        steps=tuple(
+            Step(name=name, replicas=share, soak=soak)
+            for name, share, soak in zip(named, steps, soaks, strict=True)
+        ),
         soak=draw(st.integers(0, 10**6)),
         suspend=draw(st.booleans()),
         deletion=draw(st.sampled_from([Deletion.GATE, Deletion.KEEP])),
@@ -87,7 +90,7 @@ def test_a_recorded_policy_without_a_field_is_refused(field: str) -> None:
 
 
 def test_a_recorded_policy_is_plain_and_readable() -> None:
-    assert Policy((Step("all", WHOLE, 5400),), soak=60).to_json() == {
+    assert Policy(steps=(Step(name="all", replicas=WHOLE, soak=5400),), soak=60).to_json() == {
         "steps": [{"name": "all", "replicas": "100%", "soak": "1h30m", "gate": "Merge"}],
         "soak": "1m",
         "proof": "Manual",
@@ -101,44 +104,48 @@ def test_a_recorded_policy_is_plain_and_readable() -> None:
     "steps",
     [
         (),
-        (Step("one", Share(1)),),
-        (Step("most", Share(99, percent=True)),),
-        (Step("all", WHOLE), Step("again", WHOLE)),
-        (Step("a", Share(2)), Step("b", Share(2)), Step("c", WHOLE)),
+        (Step(name="one", replicas=Share(1)),),
+        (Step(name="most", replicas=Share(99, percent=True)),),
+        (Step(name="all", replicas=WHOLE), Step(name="again", replicas=WHOLE)),
         (
-            Step("a", Share(50, percent=True)),
-            Step("b", Share(1)),
-            Step("c", Share(25, percent=True)),
-            Step("d", WHOLE),
+            Step(name="a", replicas=Share(2)),
+            Step(name="b", replicas=Share(2)),
+            Step(name="c", replicas=WHOLE),
         ),
-        (Step("a", Share(1)), Step("a", WHOLE)),
-        (Step("complete", WHOLE),),
-        (Step("all-traffic", WHOLE),),
-        (Step("A", WHOLE),),
-        (Step("", WHOLE),),
-        (Step("a/b", WHOLE),),
-        (Step("x" * 21, WHOLE),),
+        (
+            Step(name="a", replicas=Share(50, percent=True)),
+            Step(name="b", replicas=Share(1)),
+            Step(name="c", replicas=Share(25, percent=True)),
+            Step(name="d", replicas=WHOLE),
+        ),
+        (Step(name="a", replicas=Share(1)), Step(name="a", replicas=WHOLE)),
+        (Step(name="complete", replicas=WHOLE),),
+        (Step(name="all-traffic", replicas=WHOLE),),
+        (Step(name="A", replicas=WHOLE),),
+        (Step(name="", replicas=WHOLE),),
+        (Step(name="a/b", replicas=WHOLE),),
+        (Step(name="x" * 21, replicas=WHOLE),),
     ],
 )
 def test_invalid_steps_raise(steps: tuple[Step, ...]) -> None:
     with pytest.raises(ValueError, match="steps"):
-        Policy(steps)
+        Policy(steps=steps)
 
 
 def test_counts_and_percentages_are_not_compared_with_each_other() -> None:
     steps = (
-        Step("a", Share(25, percent=True)),
-        Step("b", Share(3)),
-        Step("c", Share(30, percent=True)),
-        Step("d", WHOLE),
+        Step(name="a", replicas=Share(25, percent=True)),
+        Step(name="b", replicas=Share(3)),
+        Step(name="c", replicas=Share(30, percent=True)),
+        Step(name="d", replicas=WHOLE),
     )
-    assert Policy(steps).step("b") == steps[1]
+    assert Policy(steps=steps).step("b") == steps[1]
 
 
 def test_nothing_is_automatic_without_proof_by_a_cluster() -> None:
-    automatic = (Step("all", WHOLE, gate=GateMode.AUTOMATIC),)
+    automatic = (Step(name="all", replicas=WHOLE, gate=GateMode.AUTOMATIC),)
     with pytest.raises(ValueError, match=r"steps\[0\]\.gate"):
-        Policy(automatic)
+        Policy(steps=automatic)
     with pytest.raises(ValueError, match="deletion"):
         Policy(deletion=Deletion.AUTOMATIC)
-    assert Policy(automatic, proof=Proof.CLUSTER).first_automatic_field == "steps[0].gate"
+    assert Policy(steps=automatic, proof=Proof.CLUSTER).first_automatic_field == "steps[0].gate"

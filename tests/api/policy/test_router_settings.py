@@ -15,28 +15,23 @@ from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Policy, Proof
 from gitops_rollout.api.policy.router_settings import (
     ISOLATION,
     ROUTER_POLICY_PATH,
+    RouterAuth,
     RouterMode,
     RouterSettings,
+    RouterTls,
 )
 from tests.api.policy.documents import KINDS, document, merged, rollout
 
 MANAGEMENT_API = "{mode: ManagementAPI, port: 9090, auth: {tokenFile: chat-token}}"
-files = st.sampled_from(["", "token", "tls.crt", "ca.pem"])
+files = st.sampled_from([None, "token", "tls.crt", "ca.pem"])
+auths = st.builds(RouterAuth, token_file=files, certificate_file=files, key_file=files)
 managed = st.builds(
     RouterSettings,
-    st.just(RouterMode.MANAGEMENT_API),
-    st.integers(1, 65535),
-    st.just(ROUTER_POLICY_PATH) | st.just("/policy"),
-    *[files] * 3,
-)
-secured = st.builds(
-    RouterSettings,
-    st.just(RouterMode.MANAGEMENT_API),
-    st.just(1),
-    st.just("/"),
-    *[files] * 3,
-    st.just(True),
-    *[files] * 2,
+    mode=st.just(RouterMode.MANAGEMENT_API),
+    port=st.integers(1, 65535),
+    path=st.just(ROUTER_POLICY_PATH) | st.just("/policy"),
+    auth=auths,
+    tls=st.none() | st.builds(RouterTls, ca_file=files, server_name=files),
 )
 
 
@@ -48,7 +43,7 @@ def problem_paths(terms: str) -> list[str]:
     return [problem.path for problem in problems]
 
 
-@given(st.just(ISOLATION) | managed | secured)
+@given(st.just(ISOLATION) | managed)
 def test_router_settings_round_trip_through_the_rollout_file(terms: RouterSettings) -> None:
     policy = Policy(router_policy=terms, proof=Proof.CLUSTER)
     assert Policy.from_json(json.loads(json.dumps(policy.to_json()))) == policy
@@ -63,7 +58,10 @@ def test_management_api_path_has_a_default() -> None:
     fields = rollout(f"routerPolicy: {MANAGEMENT_API}").fields
     assert fields is not None
     assert fields.router_policy == RouterSettings(
-        RouterMode.MANAGEMENT_API, 9090, ROUTER_POLICY_PATH, "chat-token"
+        mode=RouterMode.MANAGEMENT_API,
+        port=9090,
+        path=ROUTER_POLICY_PATH,
+        auth=RouterAuth(token_file="chat-token"),
     )
 
 
@@ -74,7 +72,7 @@ def test_tls_settings_are_parsed() -> None:
     fields = rollout(f"routerPolicy: {secure}").fields
     assert fields is not None
     assert fields.router_policy is not None
-    assert (fields.router_policy.secure, fields.router_policy.server_name) == (True, "r")
+    assert fields.router_policy.tls.server_name == "r"
 
 
 @pytest.mark.parametrize(

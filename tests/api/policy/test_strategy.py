@@ -13,22 +13,25 @@ from hypothesis import strategies as st
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Policy, Timeouts
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.strategy import Capacity, Contract, ReleaseGroup, Strategy
 
 amounts = st.builds(Amount, st.integers(0, 100), st.booleans())
-capacities = st.builds(Capacity, st.none() | amounts, amounts.filter(lambda amount: amount.number > 0))
+capacities = st.builds(
+    Capacity, max_surge=st.none() | amounts, max_unavailable=amounts.filter(lambda amount: amount.number > 0)
+)
 names = st.text(min_size=1, max_size=8)
-groups = st.builds(ReleaseGroup, names, st.lists(names, min_size=1, max_size=3).map(tuple))
+groups = st.builds(ReleaseGroup, name=names, components=st.lists(names, min_size=1, max_size=3).map(tuple))
 contracts = st.tuples(names, names, names).map(lambda parts: Contract.between(*parts))
 policies = st.builds(
     Policy,
     strategy=st.none() | st.sampled_from(Strategy),
-    renames_graph=st.booleans(),
+    renames=st.booleans(),
     capacity=capacities,
     release_groups=st.lists(groups, max_size=2).map(tuple),
     contracts=st.lists(contracts, max_size=2).map(tuple),
     retire_delay=st.integers(0, 10**6),
-    timeouts=st.builds(Timeouts, *[st.integers(0, 10**6)] * 4),
+    timeouts=st.builds(Timeouts, **dict.fromkeys(Timeouts.model_fields, st.integers(0, 10**6))),
 )
 
 
@@ -54,7 +57,7 @@ def test_invalid_amount_is_refused(value: Json) -> None:
 @pytest.mark.parametrize("none", [Amount(0), Amount(0, percent=True)])
 def test_capacity_refuses_zero_surge_with_zero_unavailable(none: Amount) -> None:
     with pytest.raises(ValueError, match="no replica could be replaced"):
-        Capacity(none, none)
+        Capacity(max_surge=none, max_unavailable=none)
 
 
 def test_the_ends_of_a_contract_have_no_order() -> None:
@@ -62,7 +65,7 @@ def test_the_ends_of_a_contract_have_no_order() -> None:
     assert contract == Contract.between("decode", "prefill", "nixl/0.7+fp8")
     assert contract.edge == ("decode", "prefill")
     with pytest.raises(ValueError, match="sorted"):
-        Contract(("prefill", "decode"), "nixl/0.7+fp8")
+        Contract(edge=("prefill", "decode"), contract="nixl/0.7+fp8")
 
 
 @given(policies)
@@ -71,31 +74,34 @@ def test_a_policy_of_a_graph_reads_back_from_the_rollout_file(policy: Policy) ->
 
 
 def test_default_values_are_not_recorded() -> None:
-    assert set(Policy(capacity=Capacity(), timeouts=Timeouts(600, 600, 3600, 10)).to_json()) == set(
-        BUILT_IN_POLICY.to_json()
-    )
+    assert set(
+        Policy(
+            capacity=Capacity(), timeouts=Timeouts(drain=600, rollback=600, progress=3600, settle=10)
+        ).to_json()
+    ) == set(BUILT_IN_POLICY.to_json())
 
 
 @pytest.mark.parametrize(
     ("timeouts", "recorded"),
     [
-        (Timeouts(60), {"drain": "1m", "rollback": "10m"}),
+        (Timeouts(drain=60), {"drain": "1m", "rollback": "10m"}),
         (Timeouts(settle=20), {"drain": "10m", "rollback": "10m", "settle": "20s"}),
         (Timeouts(progress=60), {"drain": "10m", "rollback": "10m", "progress": "1m"}),
     ],
 )
-def test_progress_and_settle_timeouts_are_recorded_only_if_not_default(
+def test_progress_and_settle_timeouts_are_in_the_short_form_only_if_not_default(
     timeouts: Timeouts, recorded: Object
 ) -> None:
-    assert (timeouts.to_json(), Timeouts.from_json(recorded)) == (recorded, timeouts)
+    short = SHORT_POLICY.shorten(Policy(timeouts=timeouts).to_json())
+    assert (short["timeouts"], Policy.from_json(SHORT_POLICY.expand(short)).timeouts) == (recorded, timeouts)
 
 
 def test_recorded_policy_uses_policy_syntax() -> None:
     policy = Policy(
         strategy=Strategy.NEW_GRAPH,
-        renames_graph=True,
-        capacity=Capacity(Amount(25, percent=True), Amount(1)),
-        release_groups=(ReleaseGroup("serving", ("Frontend", "Decode")),),
+        renames=True,
+        capacity=Capacity(max_surge=Amount(25, percent=True), max_unavailable=Amount(1)),
+        release_groups=(ReleaseGroup(name="serving", components=("Frontend", "Decode")),),
         contracts=(Contract.between("router", "worker", "frontend-worker/1.5"),),
         retire_delay=1800,
     )

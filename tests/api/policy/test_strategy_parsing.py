@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.api.policy.amounts import Amount
 from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
-from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, PolicyFields, Proof, Timeouts
+from gitops_rollout.api.policy.policy import Deletion, GateMode, Policy, PolicySpec, Proof, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity, Contract, ReleaseGroup, Strategy
 from tests.api.policy.documents import KINDS, document, merged
 
@@ -17,20 +17,23 @@ QUARTER = Amount(25, percent=True)
 WRITTEN = [
     ("strategy: NewGraph", Policy(strategy=Strategy.NEW_GRAPH)),
     ("strategy: Whole", Policy(strategy=Strategy.WHOLE)),
-    ("renamesGraph: Accepted", Policy(renames_graph=True)),
+    ("renamesGraph: Accepted", Policy(renames=True)),
     ("capacity: {}", Policy()),
-    ("capacity: {maxSurge: 25%}", Policy(capacity=Capacity(QUARTER))),
-    ("capacity: {maxSurge: 0, maxUnavailable: 1}", Policy(capacity=Capacity(Amount(0), Amount(1)))),
+    ("capacity: {maxSurge: 25%}", Policy(capacity=Capacity(max_surge=QUARTER))),
+    (
+        "capacity: {maxSurge: 0, maxUnavailable: 1}",
+        Policy(capacity=Capacity(max_surge=Amount(0), max_unavailable=Amount(1))),
+    ),
     ("retireDelay: 30m", Policy(retire_delay=1800)),
     ("timeouts: {progress: 2h}", Policy(timeouts=Timeouts(progress=7200))),
     ("timeouts: {settle: 0}", Policy(timeouts=Timeouts(settle=0))),
     (
         "releaseGroups: [{name: serving, components: [Frontend, Decode], revisionAffinity: required}]",
-        Policy(release_groups=(ReleaseGroup("serving", ("Frontend", "Decode")),)),
+        Policy(release_groups=(ReleaseGroup(name="serving", components=("Frontend", "Decode")),)),
     ),
     (
         "compatibility: [{edge: [prefill, decode], contract: nixl/0.7+fp8}]",
-        Policy(contracts=(Contract(("decode", "prefill"), "nixl/0.7+fp8"),)),
+        Policy(contracts=(Contract(edge=("decode", "prefill"), contract="nixl/0.7+fp8"),)),
     ),
     ("proof: Cluster", Policy(proof=Proof.CLUSTER)),
     ("proof: Cluster, deletion: Automatic", Policy(proof=Proof.CLUSTER, deletion=Deletion.AUTOMATIC)),
@@ -98,11 +101,11 @@ def test_merged_values_are_shown_in_policy_syntax(spec: str, field: str, value: 
 @pytest.mark.parametrize(
     ("fleet", "path"),
     [
-        (PolicyFields(deletion=Deletion.AUTOMATIC), "deletion"),
-        (PolicyFields(gate=GateMode.AUTOMATIC), "steps[0].gate"),
+        (PolicySpec(deletion=Deletion.AUTOMATIC), "deletion"),
+        (PolicySpec(default_gate=GateMode.AUTOMATIC), "steps[0].gate"),
     ],
 )
-def test_inherited_automatic_setting_is_refused_under_manual_proof(fleet: PolicyFields, path: str) -> None:
+def test_inherited_automatic_setting_is_refused_under_manual_proof(fleet: PolicySpec, path: str) -> None:
     explained = merged("proof: Manual", fleet)
     assert [(problem.path, problem.code) for problem in explained.problems] == [(path, "POLICY_INVALID")]
     assert explained.policy == Policy()

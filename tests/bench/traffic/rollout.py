@@ -13,7 +13,7 @@ from math import inf
 from random import Random
 
 from gitops_rollout.api.metrics.engines import Engine
-from gitops_rollout.api.policy.checks_schema import CheckModel, check_from_model
+from gitops_rollout.api.policy.check_entries import CheckSpec
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
@@ -169,7 +169,7 @@ class Rollout:
         """Without `has_probe`, the candidate has passed it: only users' prompts meet its fault."""
         self.is_auto = is_auto
         proposed = Checks(Engine.VLLM, rolls_back=True).to_json()
-        checks = [check_from_model(CheckModel.model_validate(check)) for check in proposed]
+        checks = [CheckSpec.model_validate(check).resolve() for check in proposed]
         self._serve(BEFORE if self.service.per_minute is None else GIVE_UP_SECONDS)
         self.began = self.now
         for step in weighted_steps():

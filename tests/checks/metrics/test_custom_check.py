@@ -13,8 +13,8 @@ from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.planner.state.metric_window import QuerySchedule
 from tests.checks.metrics.support.vllm_history import after_noon
 
-ERRORS = Check("errors", preset=Preset.ERRORS, maximum=0.01)
-TTFT = Check("ttft", preset=Preset.TTFT, maximum=2)
+ERRORS = Check(name="errors", preset=Preset.ERRORS, maximum=0.01)
+TTFT = Check(name="ttft", preset=Preset.TTFT, maximum=2)
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN
 
 
@@ -68,7 +68,9 @@ def test_samples_before_the_soak_are_ignored(prometheus: str) -> None:
 
 def test_one_bad_series_fails_the_check(prometheus: str) -> None:
     by_pod = Check(
-        "busy", query="sum by (gitops_rollout_io_revision) (rate(vllm:request_success_total[5m]))", minimum=1
+        name="busy",
+        query="sum by (gitops_rollout_io_revision) (rate(vllm:request_success_total[5m]))",
+        minimum=1,
     )
     finding = judge(prometheus, soak_schedule("good", by_pod))
     assert finding.answer is NO

@@ -1,6 +1,6 @@
 """Under `soak: Auto`, a check decides once its evidence suffices."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -124,7 +124,7 @@ def test_crashing_pods_need_not_report(measured, stage, pod_state, answer) -> No
 
 
 def test_a_check_without_a_prometheus_asks_to_configure_one(stage: RoutedStage) -> None:
-    check = Check("busy", query="up", minimum=1)
+    check = Check(name="busy", query="up", minimum=1)
     policy = stage.state.accepted.parsed_policy
     steps = tuple(replace(step, checks=(check,)) for step in policy.steps)
     observed = replace(policy, steps=steps, proof=Proof.CLUSTER)

@@ -1,6 +1,6 @@
 """Test when a preset check passes, fails or keeps waiting, on synthetic traffic."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -71,7 +71,12 @@ def test_a_late_failure_is_stopped_as_fast(minute):
 def test_the_warmup_is_ignored_and_precedes_the_soak():
     check = "{preset: errors, warmup: 5m}"
     assert [judge(minute, during(0, 5, BROKEN), check) for minute in (4, 35)] == ["unknown", "yes"]
-    assert soak_seconds(Step("1", Share(1), 1800, checks=(parse_check(check),)), Proof.CLUSTER) == 2100
+    assert (
+        soak_seconds(
+            Step(name="1", replicas=Share(1), soak=1800, checks=(parse_check(check),)), Proof.CLUSTER
+        )
+        == 2100
+    )
 
 
 def test_too_few_requests_extend_the_soak():

@@ -8,6 +8,7 @@ import pytest
 import trustme
 
 from gitops_rollout.api.errors import BadSettings, MetricsUnavailable, NoAnswer
+from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.infra.net.http import MAX_RESPONSE_BYTES
@@ -130,7 +131,7 @@ def test_secrets_do_not_leak_through_redirects_netrc_or_errors(
                 ask(settings)
         assert (other.asked, "authorization" in server.asked[-1]) == ([], False)
     echoed = error_for_response(
-        {"status": "error", "errorType": "bad_data", "error": "no s3cret here"}, 400, token
+        {"status": "error", "errorType": "bad_data", "error": "no s3cret here"}, 400, Secret(token)
     )
     assert str(echoed) == "no *** here"
 

@@ -43,7 +43,7 @@ def longest_query(document):
 
     for preset in Preset:
         if source := find_metric_source(subject, preset):
-            check = Check("check", preset=preset, max_ratio=1.5)
+            check = Check(name="check", preset=preset, max_ratio=1.5)
             evaluate_check(check, Soak(replace(subject, stable=subject), (), 600, 0, 0, 900), record)
             SeriesProbe(SimpleNamespace(at=record), NOON).examine(check, subject)
             side = Side(source, "[30m] @ 1700000000")

@@ -43,7 +43,8 @@ def victoria(draining, tmp_path_factory):
 
 def step_past_its_deadline(**queries):
     checks = [
-        Check(name, query=query, minimum=1, on_failure=OnFailure.ROLLBACK) for name, query in queries.items()
+        Check(name=name, query=query, minimum=1, on_failure=OnFailure.ROLLBACK)
+        for name, query in queries.items()
     ]
     start = int(after_noon(0).timestamp())
     return StepChecks(Soak(SUBJECT, tuple(checks), 600, start, start, start + 3000), deadline=600)

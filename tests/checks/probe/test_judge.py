@@ -123,9 +123,12 @@ def test_printed_remedy_for_a_lost_model_works_also_without_the_default_tag(monk
     with serve_engine(Engine(models=old)) as first, serve_engine(Engine(models=new)) as second:
         line = probe_ports((first, second)).description.partition(", write ")[2]
         written = yaml.safe_load(line.replace(":latest", ""))
-        probe = Probe((*written.get("renamedModels", {}).items(),), (*written.get("ignoredModels", ()),))
+        probe = Probe(
+            renamed_models=(*written.get("renamedModels", {}).items(),),
+            ignored_models=(*written.get("ignoredModels", ()),),
+        )
         assert probe_ports((first, second), probe).answer is Answer.YES
         assert (
             "names typo, which neither lists"
-            in probe_ports((first, second), Probe((("typo", new[0]),))).description
+            in probe_ports((first, second), Probe(renamed_models=(("typo", new[0]),))).description
         )

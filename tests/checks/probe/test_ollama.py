@@ -1,6 +1,6 @@
 """Engines that load models on demand: every model is tested, and their own numbers are compared."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -6,6 +6,7 @@ import yaml
 from gitops_rollout import sdk
 from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.short_form import SHORT_POLICY, SHORT_PROBE
 from gitops_rollout.api.policy.weakening import find_weakenings
 from tests.cli.shell import create_team, run
 from tests.manual.guide import DOCS
@@ -59,13 +60,14 @@ def test_request_may_have_any_name(tmp_path, name):
 def test_declared_changes_are_stored_and_count_as_weakening(tmp_path):
     plain = policy_in(write(tmp_path, CHECKS))
     declared = policy_in(write(tmp_path, CHECKS + "  answerChanges: [noUsage, noTools]\n"))
-    assert "answerChanges" not in plain.steps[0].checks[0].probe.to_json()
+    assert "answerChanges" not in SHORT_PROBE.shorten(plain.steps[0].checks[0].probe.to_json())
     assert Policy.from_json(declared.to_json()) == declared
     assert find_weakenings([plain], declared, {}) == ("check probe accepts answers with noTools, noUsage",)
 
 
-def test_other_checks_are_stored_as_before():
-    assert set(Check("eval", external=True).to_json()) == {"name", "noData", "onFailure", "external"}
+def test_other_checks_keep_their_short_form():
+    short = SHORT_POLICY.shorten({"steps": [{"checks": [Check(name="eval", external=True).to_json()]}]})
+    assert set(short["steps"][0]["checks"][0]) == {"name", "noData", "onFailure", "external"}
 
 
 def test_name_of_the_requests_follows_a_kustomization(tmp_path, monkeypatch):

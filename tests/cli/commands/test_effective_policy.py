@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from gitops_rollout.api.policy.checks_schema import CheckModel
+from gitops_rollout.api.policy.check_entries import CheckSpec
 from gitops_rollout.api.policy.merge import merge_documents
 from gitops_rollout.api.policy.parsing import read_rollout
 from gitops_rollout.forge.previews.simulation import simulate_rollout
@@ -81,7 +81,7 @@ def test_every_field_of_a_policy_is_compared(name):
 
 
 @pytest.mark.parametrize(
-    "name", sorted(CheckModel.model_json_schema()["properties"].keys() - {"noData", "external"})
+    "name", sorted(CheckSpec.model_json_schema()["properties"].keys() - {"noData", "external"})
 )
 def test_every_setting_of_a_check_is_shown_once_with_both_values(name):
     base, old, new, shown = CHECK_EDITS[name]

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
-from gitops_rollout.api.policy.calendar_schema import read_freeze
+from gitops_rollout.api.policy.freezes import read_freeze
 from gitops_rollout.api.policy.parsing import read_policy, read_rollout
 from gitops_rollout.api.policy.probe_requests import read_probe_requests
 from gitops_rollout.api.problems import Problem

@@ -3,6 +3,7 @@
 import pytest
 
 from gitops_rollout.api.pull_request import CommitState, PullRequestState
+from gitops_rollout.api.settings.integrations import ForgeKind, ForgeSettings
 from tests.forge.support.team import Team, make_gate_automatic
 from tests.forge.support.testbed import MEL, STRANGER, eventually
 from tests.reconcile.support import specs
@@ -125,7 +126,16 @@ def test_two_replicas_open_one_pull_request_per_gate(asked: Team) -> None:
 def test_a_forge_that_is_down_delays_nothing(asked: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     terms = asked.pipeline.forge
     assert terms is not None
-    asked.configure(forge=type(terms)("https://127.0.0.1:1", terms.repository, terms.token))
+    asked.configure(
+        forge=ForgeSettings(
+            kind=ForgeKind.GITEA,
+            url="https://127.0.0.1:1",
+            repository=terms.repository,
+            token=terms.token,
+            labels=(),
+            remind_after=0,
+        )
+    )
     asked.merge()
     report = asked.settle()
     assert [warning.code for warning in report.warnings] == ["FORGE_UNAVAILABLE"]

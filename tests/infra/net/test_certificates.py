@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from gitops_rollout.api.errors import RolloutError
 from gitops_rollout.api.policy.probe import Api
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings, RouterTls
 from gitops_rollout.api.router.calls import RouterCall, RouterPod
 from gitops_rollout.api.settings.credentials import Secret
 from gitops_rollout.api.settings.integrations import (
@@ -151,7 +151,7 @@ def call_receiver(server):
 
 
 def call_router(server):
-    settings = RouterSettings(RouterMode.MANAGEMENT_API, server.port, secure=True, authority="ca")
+    settings = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=server.port, tls=RouterTls(ca_file="ca"))
     call = RouterCall(RouterPod("1", "router", "127.0.0.1"), settings, server.ca.parent.name)
     HttpRouters(server.ca.parents[1], 30).send([call])
 
@@ -230,8 +230,8 @@ def test_router_accepts_a_client_certificate_without_optional_extensions(tmp_pat
     context.verify_mode = ssl.CERT_REQUIRED
 
     def call(server):
-        files = {"authority": "ca", "certificate": "server", "key": "server"}
-        settings = RouterSettings(RouterMode.MANAGEMENT_API, server.port, secure=True, **files)
+        auth, tls = RouterAuth(certificate_file="server", key_file="server"), RouterTls(ca_file="ca")
+        settings = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=server.port, auth=auth, tls=tls)
         HttpRouters(tmp_path, 30).send([RouterCall(RouterPod("1", "router", "127.0.0.1"), settings, "ours")])
 
     assert reaches(call, context, ours / "ca")

@@ -234,7 +234,7 @@ def test_unreachable_identity_provider_causes_a_transient_error(hole: BlackHole)
 
 @pytest.mark.timeout(60)
 def test_unresponsive_router_is_reported_as_silent(hole: BlackHole) -> None:
-    terms = RouterSettings(RouterMode.MANAGEMENT_API, hole.port)
+    terms = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=hole.port)
     (heard,) = HttpRouters(None, 1).send(
         [RouterCall(RouterPod("1", "router", "127.0.0.1"), terms, "serving")]
     )

@@ -1,6 +1,6 @@
 """`gate: Once`: one merge approves the steps of one attempt under one policy."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -98,7 +98,7 @@ def test_step_with_its_own_merge_still_stops():
 
 
 def test_external_check_holds_the_next_step():
-    stage = wait(approved(with_modes("Once", "Once", "Once", checks=(Check("evals", external=True),))))
+    stage = wait(approved(with_modes("Once", "Once", "Once", checks=(Check(name="evals", external=True),))))
     assert stage.state.published.step == "canary"
     assert [fact.type for fact in stage.last.plan.unproven] == [FactType.VERDICT]
 

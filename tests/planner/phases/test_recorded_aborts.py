@@ -1,6 +1,6 @@
 """A command that cannot count stable's ready replicas only records an abort, and the next pass begins it."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -14,7 +14,7 @@ from tests.planner.support.graphs import SIZES, policy
 from tests.planner.support.routed import step
 
 ABORT = replace(Command.ABORT, _may_wait=True)
-EVAL = Check("eval", external=True, on_failure=OnFailure.ROLLBACK)
+EVAL = Check(name="eval", external=True, on_failure=OnFailure.ROLLBACK)
 STEPS = (step("25%", weight=10, name="tenth"), step("100%", weight=100, name="all"))
 
 

@@ -1,6 +1,6 @@
 """Holds act between rounds: capacity that stable has given up never stays idle."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest
@@ -20,14 +20,16 @@ from tests.planner.support.stage import NOON
 
 pytestmark = pytest.mark.slow
 
-NO_SURGE = Capacity(Amount(0), Amount(1))
-DOWNTIME = Capacity(Amount(0), Amount(1), accepts_downtime=True)
+NO_SURGE = Capacity(max_surge=Amount(0), max_unavailable=Amount(1))
+DOWNTIME = Capacity(max_surge=Amount(0), max_unavailable=Amount(1), accepts_downtime=True)
 ALL = (step("100%", name="all"),)
 LOAD = timedelta(minutes=10)
-EVALUATED = (replace(ALL[0], checks=(Check("eval", external=True, before_traffic=True),)),)
+EVALUATED = (replace(ALL[0], checks=(Check(name="eval", external=True, before_traffic=True),)),)
 
 HOLDS = {
-    "freeze": {"freezes": (Freeze("year-end", NOON, NOON + timedelta(days=6), "year end"),)},
+    "freeze": {
+        "freezes": (Freeze(name="year-end", start=NOON, end=NOON + timedelta(days=6), reason="year end"),)
+    },
     "suspend": {"policy": None, "suspended": True},
     "refused": {"presence": Presence.REFUSED, "spec": None, "problems": (Problem(message="a typo"),)},
     "unreachable": {"presence": Presence.UNSEEN, "spec": None, "policy": None},

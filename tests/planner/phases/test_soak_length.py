@@ -1,6 +1,6 @@
 """A step soaks once, however many rounds it takes, and under `soak: Auto` only until its checks are clear."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest
@@ -19,7 +19,7 @@ CHECKS = (parse_check("{preset: errors, engine: VLLM}"), parse_check("{preset: t
 QUERY = parse_check("{name: ttft, query: 'min(up{pods})', min: 1}")
 PASSING = Finding(Answer.YES)
 CLEAR = Finding(Answer.YES, is_clear=True)
-NO_SURGE = Capacity(Amount(0), Amount(1))
+NO_SURGE = Capacity(max_surge=Amount(0), max_unavailable=Amount(1))
 STEPS = (step("25%", weight=10, name="canary"), step("75%", weight=50, name="half"), step("100%", name="all"))
 
 
@@ -112,7 +112,7 @@ def list_soaks(pool, chat):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("capacity", "free"), [(NO_SURGE, 0), (Capacity(Amount(1)), 1)])
+@pytest.mark.parametrize(("capacity", "free"), [(NO_SURGE, 0), (Capacity(max_surge=Amount(1)), 1)])
 def test_each_step_soaks_once_with_all_its_replicas_and_traffic(capacity, free):
     steps = (STEPS[0], step("75%", weight=75, name="most"), STEPS[2])
     assert list_soaks(*start_rounds(capacity, free, steps)) == [(1, 10), (3, 75), (4, 100)]

@@ -1,6 +1,6 @@
 """A rollout moves without a merge only on accepted inputs, a valid approval and confirmed pods."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -134,7 +134,7 @@ def test_one_merge_after_lost_commits_approves_the_rest():
     assert wait(stage).sizes == {NEW: SIZES}
 
 
-@pytest.mark.parametrize("capacity", [Capacity(), Capacity(Amount(1))])
+@pytest.mark.parametrize("capacity", [Capacity(), Capacity(max_surge=Amount(1))])
 def test_deadline_of_a_rollback_stops_no_pod(capacity):
     stage = wait(started("Deadline"))
     stage.policy = replace(DEADLINE, capacity=capacity)

@@ -1,6 +1,6 @@
 """Deployment windows and freezes block progress, but never a rollback."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -13,10 +13,12 @@ from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput
 from tests.planner.support.routed import ALL_GATES, RoutedStage, mid_rollout, routed_policy, step
 from tests.planner.support.stage import NOON, Stage, groups, rolling, steps
 
-DAYS = Window("0 9 * * 1-5", 8 * 3600, "UTC")
+DAYS = Window(cron="0 9 * * 1-5", duration=8 * 3600, tz="UTC")
 WEEK = replace(steps(1, "50%", "100%"), windows=(DAYS,))
 SATURDAY = datetime(2026, 5, 2, 12, tzinfo=UTC)
-YEAR_END = Freeze("year-end", NOON - timedelta(hours=1), NOON + timedelta(hours=2), "year end")
+YEAR_END = Freeze(
+    name="year-end", start=NOON - timedelta(hours=1), end=NOON + timedelta(hours=2), reason="year end"
+)
 
 
 class FrozenStage(RoutedStage):
@@ -64,7 +66,7 @@ def test_freeze_reports_its_reason_and_end() -> None:
 
 
 def test_a_freeze_without_end_holds_until_it_is_gone() -> None:
-    stage = offered(Freeze("hold"))
+    stage = offered(Freeze(name="hold"))
     stage.later(days=400).settle()
     assert stage.asks is None
     stage.freezes, stage.now = (), NOON
@@ -73,7 +75,7 @@ def test_a_freeze_without_end_holds_until_it_is_gone() -> None:
 
 
 def test_freeze_of_another_namespace_is_ignored() -> None:
-    assert offered(Freeze("hold", namespaces=("other",))).asks == "1"
+    assert offered(Freeze(name="hold", namespaces=("other",))).asks == "1"
 
 
 def test_merge_counts_even_if_the_window_has_closed_since() -> None:
@@ -87,7 +89,7 @@ def test_abort_ignores_a_freeze() -> None:
     stage = FrozenStage(groups("engine:a"), routed_policy())
     stage.settle().through("attach")
     stage.source(groups("engine:b")).settle().through(*ALL_GATES[:5])
-    stage.freezes = (Freeze("hold"),)
+    stage.freezes = (Freeze(name="hold"),)
     assert stage.settle() is stage
     assert stage.asks is None
     stage.run_command(Command.ABORT)
@@ -101,7 +103,7 @@ def test_abort_ignores_a_freeze() -> None:
 @pytest.mark.parametrize("what", ["attach", "delete"])
 def test_freeze_blocks_route_and_deletion_gates(what: str) -> None:
     stage = FrozenStage(groups("engine:a"), routed_policy() if what == "attach" else WEEK)
-    stage.freezes = (Freeze("hold"),)
+    stage.freezes = (Freeze(name="hold"),)
     stage.settle()
     if what == "delete":
         stage.source(None).settle()
@@ -124,7 +126,7 @@ def test_a_freeze_in_mid_rollout_leaves_everything_where_it_is() -> None:
     stage = mid_rollout("canary", "canary-traffic")
     before = dict(stage.line.files)
     frozen = FrozenStage(stage.wanted, stage.policy, line=stage.line)
-    frozen.freezes = (Freeze("hold"),)
+    frozen.freezes = (Freeze(name="hold"),)
     frozen.settle()
     assert dict(frozen.line.files) == before
 
@@ -135,7 +137,7 @@ def frozen_after_releases(*images: str) -> FrozenStage:
     stage.settle()
     for image in images[1:]:
         stage.source(groups(image)).settle().through("1", "50pct", "100pct", "complete")
-    stage.freezes = (Freeze("incident"),)
+    stage.freezes = (Freeze(name="incident"),)
     stage.now = SATURDAY
     return stage
 
@@ -197,11 +199,11 @@ def test_promote_outside_the_windows_is_held_too() -> None:
 
 
 def test_a_freeze_keeps_a_parallel_stable_running() -> None:
-    parallel = replace(steps("100%"), strategy=Strategy.PARALLEL, renames_graph=True)
+    parallel = replace(steps("100%"), strategy=Strategy.PARALLEL, renames=True)
     stage = FrozenStage(groups("engine:a"), parallel)
     stage.settle().source(groups("engine:b")).settle().through("100pct")
     assert stage.asks == "drained"
-    stage.freezes = (Freeze("hold"),)
+    stage.freezes = (Freeze(name="hold"),)
     assert stage.settle().asks is None
     stage.freezes = ()
     assert stage.settle().through("drained", "complete").gate is None
@@ -226,7 +228,7 @@ class HeldStage(FrozenStage):
 
 
 def parallel_stage(policy: Policy) -> HeldStage:
-    parallel = replace(policy, strategy=Strategy.PARALLEL, renames_graph=True, windows=(DAYS,))
+    parallel = replace(policy, strategy=Strategy.PARALLEL, renames=True, windows=(DAYS,))
     return HeldStage(groups("engine:a"), parallel).finish().source(groups("engine:b"))
 
 
@@ -237,14 +239,14 @@ def test_parallel_returns_to_the_old_revision_without_waiting(policy: Policy, un
     stage = parallel_stage(policy)
     old = stage.state.stable
     stage.finish(until="drained" if undo == "abort" else "")
-    stage.freezes, stage.now = (Freeze("incident"),), SATURDAY
+    stage.freezes, stage.now = (Freeze(name="incident"),), SATURDAY
     stage.run_command(Command.ABORT if undo == "abort" else Command(CommandKind.ROLLBACK, revision=old))
     assert (stage.finish().state.stable, stage.state.candidate) == (old, None)
 
 
 def test_a_parallel_drained_gate_that_was_merged_in_time_counts() -> None:
     stage = parallel_stage(steps("100%")).finish(until="drained").merge(settle=False)
-    stage.freezes = (Freeze("hold"),)
+    stage.freezes = (Freeze(name="hold"),)
     assert stage.settle().asks == "complete"
 
 
@@ -253,7 +255,7 @@ def test_an_override_lasts_until_its_target_and_only_for_the_freezes_it_met() ->
     stage.freezes = (YEAR_END,)
     stage.run_command(Command(CommandKind.PROMOTE, step="50pct", override=True, reason="urgent"))
     assert stage.asks == "50pct"
-    stage.freezes = (YEAR_END, Freeze("incident"))
+    stage.freezes = (YEAR_END, Freeze(name="incident"))
     assert stage.settle().asks is None
     stage.freezes = (YEAR_END,)
     assert stage.settle().through("50pct").asks is None

@@ -2,8 +2,7 @@
 scales down.
 """
 
-from copy import deepcopy
-from dataclasses import replace
+from copy import deepcopy, replace
 from functools import cache
 
 import pytest

@@ -3,7 +3,7 @@ traffic.
 """
 
 import json
-from dataclasses import replace
+from copy import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -92,14 +92,14 @@ def test_isolation_mode_publishes_no_router_policy() -> None:
 
 
 def test_the_policy_names_the_release_group_of_the_route() -> None:
-    groups = (ReleaseGroup("chat", ("Frontend", "Prefill", "Decode")),)
+    groups = (ReleaseGroup(name="chat", components=("Frontend", "Prefill", "Decode")),)
     stage = attached(replace(MANAGED_POLICY, release_groups=groups))
     assert stage.body["releaseGroup"] == "chat"
 
 
 def test_renaming_the_release_group_raises_the_version() -> None:
     stage = attached()
-    groups = (ReleaseGroup("chat", ("Frontend", "Prefill", "Decode")),)
+    groups = (ReleaseGroup(name="chat", components=("Frontend", "Prefill", "Decode")),)
     stage.policy = replace(MANAGED_POLICY, release_groups=groups)
     stage.run(times=2)
     assert (stage.body["releaseGroup"], stage.version) == ("chat", 2)

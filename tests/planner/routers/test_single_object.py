@@ -11,7 +11,7 @@ import pytest
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, sequence
 from gitops_rollout.api.policy.policy import Policy, Proof
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Observation
 from gitops_rollout.planner.state.inputs import Command, PlanInput, PublishedState
 from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS, KthenaBehavior
@@ -28,7 +28,9 @@ MANAGED_POLICY = routed_policy(
     step("50%", weight=50, name="half"),
     step("100%", weight=100, name="all"),
     proof=Proof.CLUSTER,
-    router_policy=RouterSettings(RouterMode.MANAGEMENT_API, 9090, token="chat"),
+    router_policy=RouterSettings(
+        mode=RouterMode.MANAGEMENT_API, port=9090, auth=RouterAuth(token_file="chat")
+    ),
 )
 
 

@@ -1,6 +1,6 @@
 """Router policy versions only increase, even after a branch rewind, a router restart or a rollback."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -39,7 +39,10 @@ def rewound(stage: ManagedStage, *, to: int) -> ManagedStage:
 
 def grouped(name: str) -> Policy:
     """Return the policy with a release group of this name."""
-    return replace(MANAGED_POLICY, release_groups=(ReleaseGroup(name, ("Frontend", "Prefill", "Decode")),))
+    return replace(
+        MANAGED_POLICY,
+        release_groups=(ReleaseGroup(name=name, components=("Frontend", "Prefill", "Decode")),),
+    )
 
 
 def routers_in_sync(stage: ManagedStage) -> bool:

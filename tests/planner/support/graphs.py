@@ -43,10 +43,10 @@ TYPES = {"Frontend": "frontend", "Decode": "decode", "Prefill": "prefill", "Epp"
 def policy(*steps: Step, capacity: Capacity | None = None, **fields: object) -> Policy:
     """Build a Parallel policy with a route."""
     return Policy(
-        with_default_traffic(steps or STEPS),
+        steps=with_default_traffic(steps or STEPS),
         gateway=GATEWAY,
         strategy=Strategy.NEW_GRAPH,
-        renames_graph=True,
+        renames=True,
         capacity=capacity or Capacity(),
         **fields,  # type: ignore[arg-type]
     )

@@ -33,7 +33,7 @@ def graph_changing(
 def in_place_policy(*shares: int | str, **fields: object) -> Policy:
     """Build an InPlace policy, by default with steps [1, 50%, 100%]."""
     written: tuple[Step, ...] = steps(*(shares or (1, "50%", "100%"))).steps
-    return Policy(written, strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER, **fields)  # type: ignore[arg-type]
+    return Policy(steps=written, strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER, **fields)  # type: ignore[arg-type]
 
 
 def components(value: Object) -> dict[str, Object]:

@@ -1,11 +1,12 @@
 """A `Stage` for an InPlace graph with a route and a router policy."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Policy, Proof
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.planner.state.model import State
@@ -18,13 +19,13 @@ from tests.planner.support.observed import NEW, OLD
 from tests.prepared import built_once
 
 FIRST = "engine:0.9.0"
-ROUTERS = RouterSettings(RouterMode.MANAGEMENT_API, 9090, token="chat")
+ROUTERS = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=9090, auth=RouterAuth(token_file="chat"))
 MANAGED_POLICY = replace(
     graphs_policy(*STEPS, proof=Proof.CLUSTER, router_policy=ROUTERS),
     strategy=Strategy.IN_PLACE,
-    renames_graph=False,
+    renames=False,
 )
-UNROUTED = replace(MANAGED_POLICY, gateway=None, router_policy=RouterSettings())
+UNROUTED = replace(MANAGED_POLICY, gateway=None, router_policy=RouterSettings(mode=RouterMode.ISOLATION))
 """The same policy without a route or a router policy."""
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.policy.policy import Policy, Proof
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings
 from gitops_rollout.planner.routers import delivery
 from gitops_rollout.planner.routers.delivery import RouterAnswer
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Observation
@@ -20,7 +20,10 @@ from tests.prepared import built_once
 
 POLICY_FILE = f"{HOME}/{delivery.ROUTER_POLICY_PATH}"
 MANAGED_POLICY = policy(
-    proof=Proof.CLUSTER, router_policy=RouterSettings(RouterMode.MANAGEMENT_API, 9090, token="chat")
+    proof=Proof.CLUSTER,
+    router_policy=RouterSettings(
+        mode=RouterMode.MANAGEMENT_API, port=9090, auth=RouterAuth(token_file="chat")
+    ),
 )
 assert GATEWAY.backend is Backend.SERVICE
 

@@ -1,7 +1,7 @@
 """A `Stage` for Cluster proof, in which the test decides what is observed in the cluster."""
 
 from collections.abc import Mapping
-from dataclasses import replace
+from copy import replace
 from types import MappingProxyType
 from typing import Self
 

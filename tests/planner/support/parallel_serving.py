@@ -1,6 +1,6 @@
 """A stage for Parallel rollouts of a ModelServing."""
 
-from dataclasses import replace
+from copy import replace
 from typing import ClassVar
 
 from gitops_rollout.api.documents.load import Limits, load
@@ -15,7 +15,7 @@ from gitops_rollout.workloads.protocol import Kind
 from tests.planner.support.stage import HOME, KEY, Stage, groups, steps
 
 OLD, NEW = "engine:a", "engine:b"
-PARALLEL: Policy = replace(steps(1, "50%", "100%"), strategy=Strategy.PARALLEL, renames_graph=True)
+PARALLEL: Policy = replace(steps(1, "50%", "100%"), strategy=Strategy.PARALLEL, renames=True)
 
 
 class ParallelStage(Stage):

@@ -31,8 +31,8 @@ GATEWAY = Gateway(
 def step(replicas: int | str, header: bool = False, weight: int | None = None, name: str = "") -> Step:
     """Build a step. Without `header` or `weight`, its traffic follows its share of the replicas."""
     share = Share.parse(replicas)
-    traffic = None if weight is None and not header else Traffic(header, weight or 0)
-    return Step(name or share.step_name, share, traffic=traffic)
+    traffic = None if weight is None and not header else Traffic(header=header, weight=weight or 0)
+    return Step(name=name or share.step_name, replicas=share, traffic=traffic)
 
 
 CANARY = (
@@ -45,7 +45,7 @@ CANARY = (
 
 def routed_policy(*steps: Step, terms: Gateway | None = GATEWAY, **fields: object) -> Policy:
     """Build a policy with a route."""
-    return Policy(with_default_traffic(steps or CANARY), gateway=terms, **fields)  # type: ignore[arg-type]
+    return Policy(steps=with_default_traffic(steps or CANARY), gateway=terms, **fields)  # type: ignore[arg-type]
 
 
 class RoutedStage(Stage):

@@ -45,7 +45,9 @@ KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.MAIN], version_assumed=False)
 def steps(*shares: int | str, soak: int = 0) -> Policy:
     """Build a policy with these steps, such as `steps(1, "50%", "100%")`."""
     parsed = [Share.parse(share) for share in shares]
-    return Policy(tuple(Step(share.step_name, share, soak) for share in parsed), soak)
+    return Policy(
+        steps=tuple(Step(name=share.step_name, replicas=share, soak=soak) for share in parsed), soak=soak
+    )
 
 
 def pod(image: str) -> Object:

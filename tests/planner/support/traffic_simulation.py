@@ -1,7 +1,8 @@
 """Simulate user actions on a routed ModelServing, and expose pods and traffic at every commit."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from functools import cached_property
 
 from gitops_rollout.api.documents.load import Limits, load
@@ -27,7 +28,7 @@ POLICIES = {
     ),
     "elsewhere": routed_policy(terms=replace(GATEWAY, hostnames=("chat.example",))),
     "port": routed_policy(terms=replace(GATEWAY, port=9000)),
-    "none": Policy(without_traffic(CANARY)),
+    "none": Policy(steps=without_traffic(CANARY)),
 }
 """Policies that the source may switch to. No switch moves traffic by itself."""
 

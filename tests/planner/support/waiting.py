@@ -1,6 +1,6 @@
 """Long soaks, freezes and the passing of time in planner tests."""
 
-from dataclasses import replace
+from copy import replace
 
 from gitops_rollout.api.policy.calendar import Freeze
 from gitops_rollout.api.policy.policy import Proof
@@ -24,7 +24,7 @@ def freeze(stage):
 
     def frozen(command=None):
         inputs = plan_input(command)
-        return replace(inputs, desired=replace(inputs.desired, freezes=(Freeze("release"),)))
+        return replace(inputs, desired=replace(inputs.desired, freezes=(Freeze(name="release"),)))
 
     stage.plan_input = frozen
 

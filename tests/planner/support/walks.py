@@ -5,8 +5,8 @@ within one step are visited once.
 """
 
 from collections.abc import Callable, Iterator
-from copy import deepcopy
-from dataclasses import dataclass, field, replace
+from copy import deepcopy, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import starmap
 

@@ -1,6 +1,6 @@
 """Attaching, changing and detaching a route take gates of their own, and never interrupt traffic."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -19,7 +19,7 @@ from tests.planner.support.routed import (
 from tests.planner.support.stage import groups
 
 A, B = "engine:a", "engine:b"
-UNROUTED = Policy(tuple(replace(step, traffic=None) for step in CANARY))
+UNROUTED = Policy(steps=tuple(replace(step, traffic=None) for step in CANARY))
 
 
 def protected(stage: RoutedStage) -> bool:

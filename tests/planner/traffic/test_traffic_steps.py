@@ -1,6 +1,6 @@
 """A routed rollout adds replicas, then the header rule, then weight, with a separate gate for each."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,6 +1,7 @@
 """Outages and stuck rollbacks in every display, for rollouts that the planner drives on a few GPUs."""
 
-from dataclasses import fields, replace
+from copy import replace
+from dataclasses import fields
 from datetime import timedelta
 
 import pytest
@@ -22,7 +23,7 @@ from tests.planner.support.gpu_pool import OLD, Pool, gpu_graph
 
 pytestmark = pytest.mark.slow
 
-NO_SURGE = Capacity(Amount(0), Amount(1))
+NO_SURGE = Capacity(max_surge=Amount(0), max_unavailable=Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 
 

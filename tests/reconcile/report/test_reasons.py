@@ -1,6 +1,7 @@
 """Test that every state can be displayed, and that the displays agree on it."""
 
-from dataclasses import asdict, replace
+from copy import replace
+from dataclasses import asdict
 from datetime import UTC, datetime
 
 import pytest
@@ -68,7 +69,7 @@ STABLE = State(
 )
 ROLLING = replace(STABLE, candidate="r2", offered="r2", published=Published(step=STEP_ALL.name))
 CHECKED = replace(
-    ROLLING, accepted=accepted(steps=(replace(STEP_ALL, checks=(Check("evals", external=True),)),))
+    ROLLING, accepted=accepted(steps=(replace(STEP_ALL, checks=(Check(name="evals", external=True),)),))
 )
 GATE = Gate(step=COMPLETE, attempt=1, revision="r2", digest="", allows={}, partition=None, counts={})
 REPORTS = {

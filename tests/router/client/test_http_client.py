@@ -15,7 +15,7 @@ import trustme
 from aiohttp import web
 from yarl import URL
 
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings, RouterTls
 from gitops_rollout.api.router.calls import RouterCall, RouterOutcome, RouterPod, RouterResponse
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.planner.state.router_bindings import Binding, Bindings, router_policy_body
@@ -38,7 +38,9 @@ def policy(version: int, default: str = ROUTER_REVISION) -> tuple[int, bytes]:
 
 def call(url: str, payload: tuple[int, bytes] | None = None) -> RouterCall:
     place = URL(url)
-    terms = RouterSettings(RouterMode.MANAGEMENT_API, place.port or 0, token="token")
+    terms = RouterSettings(
+        mode=RouterMode.MANAGEMENT_API, port=place.port or 0, auth=RouterAuth(token_file="token")
+    )
     return RouterCall(RouterPod("uid", "boot", place.host or ""), terms, NAMESPACE, payload)
 
 
@@ -194,9 +196,12 @@ async def test_mutual_tls_accepts_only_the_expected_client_and_server(
 ) -> None:
     def shown(name: str, server: str = "chat-router") -> RouterCall:
         plain = call(address(secured.ports.management))
-        terms = replace(plain.settings, token="", secure=True, authority="ca", server_name=server)
+        terms = replace(plain.settings, auth=RouterAuth(), tls=RouterTls(ca_file="ca", server_name=server))
         return replace(
-            plain, settings=replace(terms, certificate=f"{name}.crt", key=f"{name}.key") if name else terms
+            plain,
+            settings=replace(terms, auth=RouterAuth(certificate_file=f"{name}.crt", key_file=f"{name}.key"))
+            if name
+            else terms,
         )
 
     responses = await send_calls(folder, shown("us"), shown("them"), shown(""), shown("us", "another-router"))
@@ -223,7 +228,7 @@ def test_no_socket_stays_open_if_a_router_is_slow_to_end_tls(folder: Path) -> No
     with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
         answered = pool.submit(answer, listener)
         plain = call(address(listener))
-        secure = replace(plain, settings=replace(plain.settings, secure=True, authority="ca"))
+        secure = replace(plain, settings=replace(plain.settings, tls=RouterTls(ca_file="ca")))
         (response,) = HttpRouters(folder, 60).send([secure])
     with answered.result() as connection, socket.socket(fileno=connection.detach()) as raw:
         raw.settimeout(5)

@@ -2,14 +2,15 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
 from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings
 from gitops_rollout.api.policy.strategy import ReleaseGroup
 from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.cluster.observe.routing.router_acknowledgements import RouterReplies
@@ -91,7 +92,7 @@ def routers(staged: StartRouter, harness: SenderHarness) -> Callable[..., Router
         nonlocal port
         control = listening_socket(address, port)
         port = control.getsockname()[1]
-        terms = RouterSettings(RouterMode.MANAGEMENT_API, port, token="token")
+        terms = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=port, auth=RouterAuth(token_file="token"))
         if harness.graph.policy == MANAGED_POLICY:
             harness.graph.policy = replace(MANAGED_POLICY, router_policy=terms)
             harness.graph.run(times=2)
@@ -119,7 +120,7 @@ async def test_policy_is_sent_to_every_router_that_a_pool_selects(told: SenderHa
 async def test_policy_published_while_listing_pods_is_the_one_sent(told: SenderHarness) -> None:
     group = replace(
         told.graph.policy or MANAGED_POLICY,
-        release_groups=(ReleaseGroup("chat", ("Frontend", "Prefill", "Decode")),),
+        release_groups=(ReleaseGroup(name="chat", components=("Frontend", "Prefill", "Decode")),),
     )
 
     def another_service_is_faster() -> None:

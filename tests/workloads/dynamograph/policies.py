@@ -12,8 +12,8 @@ from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
 from tests.workloads.dynamograph.manifests import accepted, graph
 
 ROUTE = Gateway(parents=(), rules=(), component="router", name="chat")
-STEPS = (Step("one", Share(1)), STEP_ALL)
-NEW_GRAPH = Policy(STEPS, strategy=Strategy.NEW_GRAPH, renames_graph=True, gateway=ROUTE)
+STEPS = (Step(name="one", replicas=Share(1)), STEP_ALL)
+NEW_GRAPH = Policy(steps=STEPS, strategy=Strategy.NEW_GRAPH, renames=True, gateway=ROUTE)
 CHAT = graph()
 
 

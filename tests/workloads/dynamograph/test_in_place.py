@@ -2,7 +2,7 @@
 policy.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -10,7 +10,7 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import STEP_ALL, Policy, Proof, ReplicasFrom, Step
-from gitops_rollout.api.policy.router_settings import RouterMode, RouterSettings
+from gitops_rollout.api.policy.router_settings import RouterAuth, RouterMode, RouterSettings
 from gitops_rollout.api.policy.steps import Share
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -25,7 +25,7 @@ from tests.workloads.modelserving.manifests import pod
 
 IN_PLACE = DYNAMO_GRAPH.under(Strategy.IN_PLACE)
 PLAIN = Policy(strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER)
-STEPS = replace(PLAIN, steps=(Step("one", Share(1)), STEP_ALL))
+STEPS = replace(PLAIN, steps=(Step(name="one", replicas=Share(1)), STEP_ALL))
 
 
 def render_in_place(
@@ -119,7 +119,9 @@ def test_traffic_splitting_requires_a_router_policy(gateway: Gateway, path: str)
 
 
 def test_traffic_splitting_is_accepted_with_a_router_policy() -> None:
-    router_settings = RouterSettings(RouterMode.MANAGEMENT_API, 9090, token="chat")
+    router_settings = RouterSettings(
+        mode=RouterMode.MANAGEMENT_API, port=9090, auth=RouterAuth(token_file="chat")
+    )
     assert policy_problems(replace(STEPS, gateway=ROUTE, router_policy=router_settings), graph()) == []
 
 

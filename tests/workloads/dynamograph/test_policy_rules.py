@@ -1,6 +1,6 @@
 """Which rollout policies a graph supports, and the path and message of each refusal."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -22,10 +22,10 @@ from tests.workloads.dynamograph.manifests import (
 )
 from tests.workloads.dynamograph.policies import AT_WORKERS, CHAT, NEW_GRAPH, ROUTE, STEPS, policy_problems
 
-IN_PLACE = Policy(STEPS, strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER)
+IN_PLACE = Policy(steps=STEPS, strategy=Strategy.IN_PLACE, proof=Proof.CLUSTER)
 WHOLE = Policy(strategy=Strategy.WHOLE)
 DISAGGREGATED = (frontend(), component("prefill", "prefill"), component())
-SERVING = ReleaseGroup("serving", ("router", "decode"))
+SERVING = ReleaseGroup(name="serving", components=("router", "decode"))
 
 
 def with_release_group(*components: str, name: str = "serving") -> Object:
@@ -39,7 +39,7 @@ def with_release_group(*components: str, name: str = "serving") -> Object:
     [
         (BUILT_IN_POLICY, CHAT),
         (WHOLE, CHAT),
-        (Policy(STEPS), CHAT),
+        (Policy(steps=STEPS), CHAT),
         (NEW_GRAPH, CHAT),
         (NEW_GRAPH, alpha_graph({"router": service("frontend"), "decode": service()})),
         (NEW_GRAPH, annotated(CHAT, enable_grove="false", workload_provider="component")),
@@ -47,7 +47,7 @@ def with_release_group(*components: str, name: str = "serving") -> Object:
         (NEW_GRAPH, with_release_group("decode", "router")),
         (replace(NEW_GRAPH, release_groups=(SERVING,)), with_release_group("decode", "router")),
         (replace(NEW_GRAPH, contracts=(Contract.between("router", "worker", "frontend-worker/1.5"),)), CHAT),
-        (replace(NEW_GRAPH, router_policy=RouterSettings(RouterMode.MANAGEMENT_API, 9090)), CHAT),
+        (replace(NEW_GRAPH, router_policy=RouterSettings(mode=RouterMode.MANAGEMENT_API, port=9090)), CHAT),
         (IN_PLACE, CHAT),
         (WHOLE, graph(component(multinode={"nodeCount": 2}))),
         (WHOLE, annotated(CHAT, enable_grove="true")),
@@ -57,7 +57,7 @@ def test_supported_policies_are_accepted(policy: Policy, value: Object) -> None:
     assert policy_problems(policy, value) == []
 
 
-ROUTER_POLICY = RouterSettings(RouterMode.MANAGEMENT_API, 9090)
+ROUTER_POLICY = RouterSettings(mode=RouterMode.MANAGEMENT_API, port=9090)
 NEEDS = [
     (replace(WHOLE, router_policy=ROUTER_POLICY), "routerPolicy", "needs two revisions to choose from"),
     (replace(IN_PLACE, router_policy=ROUTER_POLICY), "routerPolicy", "write route or gateway"),
@@ -66,7 +66,7 @@ NEEDS = [
         "routerPolicy",
         "decode is not a router",
     ),
-    (replace(NEW_GRAPH, renames_graph=False), "strategy", "write renames: Accepted"),
+    (replace(NEW_GRAPH, renames=False), "strategy", "write renames: Accepted"),
     (replace(NEW_GRAPH, strategy=None, steps=(STEP_ALL,)), "gateway", "write strategy: Parallel"),
     (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: Parallel"),
     (replace(WHOLE, steps=STEPS), "steps", "updates the graph in one step"),
@@ -82,7 +82,7 @@ def test_refusal_names_the_missing_prerequisite(policy: Policy, path: str, word:
 
 
 def test_new_graph_needs_an_observed_cluster_for_its_replicas() -> None:
-    by_share = (Step("half", Share(50, percent=True)), STEP_ALL)
+    by_share = (Step(name="half", replicas=Share(50, percent=True)), STEP_ALL)
     (problem,) = policy_problems(replace(NEW_GRAPH, steps=by_share, replicas_from=ReplicasFrom.CLUSTER))
     assert (problem.path, problem.code) == ("replicasFrom", "POLICY_INVALID")
 
@@ -118,7 +118,7 @@ def test_names_of_one_revision_have_to_fit_into_a_label(length: int, refused: li
     assert [problem.path for problem in policy_problems(NEW_GRAPH, value)] == refused
 
 
-AFFINE = ReleaseGroup("serving", ("router", "decode"), affine=True)
+AFFINE = ReleaseGroup(name="serving", components=("router", "decode"), affine=True)
 AFFINE_ROLLOUT: Json = {
     "releaseGroups": [{"name": "g", "components": ["router"], "revisionAffinity": "required"}]
 }
@@ -139,7 +139,7 @@ def test_revision_affinity_in_place_requires_a_router_policy(
 
 
 def grouped(*groups: tuple[str, ...], contracts: tuple[Contract, ...] = ()) -> Policy:
-    named = tuple(ReleaseGroup(f"g{index}", members) for index, members in enumerate(groups))
+    named = tuple(ReleaseGroup(name=f"g{index}", components=members) for index, members in enumerate(groups))
     return replace(NEW_GRAPH, release_groups=named, contracts=contracts)
 
 
@@ -150,7 +150,10 @@ GROUPS = [
     (grouped(("router",), ("router",)), "releaseGroups[1].components[0]"),
     (grouped(("router", "decode")), "releaseGroups[0].components"),
     (grouped(("router", "prefill")), "releaseGroups[0].components"),
-    (replace(NEW_GRAPH, release_groups=(ReleaseGroup("g", ("router",)),) * 2), "releaseGroups[1].name"),
+    (
+        replace(NEW_GRAPH, release_groups=(ReleaseGroup(name="g", components=("router",)),) * 2),
+        "releaseGroups[1].name",
+    ),
     (grouped(("prefill", "decode")), "gateway.component"),
     (replace(NEW_GRAPH, contracts=(Contract.between("ghost", "router", "x/1"),)), "compatibility[0].edge[0]"),
 ]
@@ -171,7 +174,7 @@ def test_release_groups_and_contracts_must_match_the_graph(policy: Policy, path:
 
 @pytest.mark.parametrize("strategy", [None, Strategy.WHOLE])
 def test_groups_are_checked_whatever_the_strategy(strategy: Strategy | None) -> None:
-    policy = Policy(strategy=strategy, release_groups=(ReleaseGroup("g", ("ghost",)),))
+    policy = Policy(strategy=strategy, release_groups=(ReleaseGroup(name="g", components=("ghost",)),))
     assert [problem.path for problem in policy_problems(policy)] == ["releaseGroups[0].components[0]"]
 
 

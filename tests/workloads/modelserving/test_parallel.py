@@ -15,7 +15,7 @@ from tests.planner.support.routed import routed_policy
 from tests.workloads.modelserving.manifests import BY_ROLE, accepted, role, rolling, serving
 
 PARALLEL = MODEL_SERVING.under(Strategy.PARALLEL)
-ACCEPTED = Policy(strategy=Strategy.PARALLEL, renames_graph=True)
+ACCEPTED = Policy(strategy=Strategy.PARALLEL, renames=True)
 
 
 def faults(policy: Policy, name: str = "chat") -> list[str]:
@@ -38,14 +38,14 @@ def test_the_longer_name_has_to_fit() -> None:
 
 
 def test_replicas_from_the_cluster_are_refused() -> None:
-    policy = Policy(strategy=Strategy.PARALLEL, renames_graph=True, replicas_from=ReplicasFrom.CLUSTER)
+    policy = Policy(strategy=Strategy.PARALLEL, renames=True, replicas_from=ReplicasFrom.CLUSTER)
     assert faults(policy) == ["replicasFrom"]
 
 
 @pytest.mark.parametrize("controller", CONTROLLERS.values(), ids=list(CONTROLLERS))
 def test_traffic_splitting_is_accepted_for_every_kthena_version(controller: object) -> None:
     kind = ModelServingKind(controller)  # type: ignore[arg-type]
-    policy = routed_policy(strategy=Strategy.PARALLEL, renames_graph=True)
+    policy = routed_policy(strategy=Strategy.PARALLEL, renames=True)
     assert not [*kind.check_policy(accepted(serving()), policy)]
 
 

@@ -15,12 +15,12 @@ from tests.workloads.modelserving.manifests import accepted, serving
 REFUSED = [
     (Policy(strategy=Strategy.WHOLE), "strategy"),
     (Policy(strategy=Strategy.NEW_GRAPH), "strategy"),
-    (Policy(renames_graph=True), "renames"),
-    (Policy(capacity=Capacity(Amount(1))), "capacity"),
-    (Policy(release_groups=(ReleaseGroup("g", ("decode",)),)), "releaseGroups"),
+    (Policy(renames=True), "renames"),
+    (Policy(capacity=Capacity(max_surge=Amount(1))), "capacity"),
+    (Policy(release_groups=(ReleaseGroup(name="g", components=("decode",)),)), "releaseGroups"),
     (Policy(contracts=(Contract.between("router", "worker", "x/1"),)), "compatibility"),
     (Policy(retire_delay=60), "retireDelay"),
-    (Policy(router_policy=RouterSettings(RouterMode.MANAGEMENT_API, 9090)), "routerPolicy"),
+    (Policy(router_policy=RouterSettings(mode=RouterMode.MANAGEMENT_API, port=9090)), "routerPolicy"),
 ]
 
 

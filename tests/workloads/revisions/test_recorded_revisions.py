@@ -4,7 +4,7 @@ A number in a test's name is the prefix of a case's folder in the shared test da
 """
 
 import inspect
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from hypothesis import given
@@ -115,7 +115,7 @@ def test_revision_missing_from_every_commit_blocks_and_writes_nothing() -> None:
 def test_case_39_history_is_pruned_in_a_commit_of_its_own_and_only_at_rest() -> None:
     stage = idle_workload()
     assert stage.policy is not None
-    stage.policy = type(stage.policy)(stage.policy.steps, revision_history_limit=0, rollback_window=0)
+    stage.policy = type(stage.policy)(steps=stage.policy.steps, revision_history_limit=0, rollback_window=0)
     stage.source(groups(B)).settle().through("1", "50pct", "100pct")
     assert len(stage.state.inventory) == 3
     stage.merge(settle=False)
@@ -129,7 +129,7 @@ def test_case_39_history_is_pruned_in_a_commit_of_its_own_and_only_at_rest() -> 
 def test_case_39_a_pruned_revision_that_is_wanted_again_is_a_new_one() -> None:
     stage = idle_workload()
     assert stage.policy is not None
-    stage.policy = type(stage.policy)(stage.policy.steps, revision_history_limit=0)
+    stage.policy = type(stage.policy)(steps=stage.policy.steps, revision_history_limit=0)
     stage.source(groups(B)).settle().through("1", "50pct", "100pct", "complete").settle()
     assert stage.source(groups(A)).settle().gate is not None
 

@@ -4,7 +4,7 @@ A recently stable revision comes back through a single gate. A new revision eith
 or waits for its end.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -50,7 +50,14 @@ def test_rollback_command_within_the_window_takes_one_gate() -> None:
 
 @pytest.mark.parametrize("name", ["all", "last"])
 def test_rollback_does_not_soak_whatever_the_steps_are_named(name: str) -> None:
-    soaked = Policy((Step("first", Share(1), 60), Step(name, EVERYTHING, 3600)), 3600, rollback_window=1)
+    soaked = Policy(
+        steps=(
+            Step(name="first", replicas=Share(1), soak=60),
+            Step(name=name, replicas=EVERYTHING, soak=3600),
+        ),
+        soak=3600,
+        rollback_window=1,
+    )
     stage = Stage(groups(A), policy=soaked).settle()
     set_source(stage, B).through("first").later(hours=1).settle()
     stage.through(name).later(hours=1).settle().through("complete")

@@ -3,7 +3,7 @@
 Test names start with the number of a case in the outside data, and of its item.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 import yaml

@@ -69,7 +69,7 @@ def test_a_gateway_alone_is_enough() -> None:
         component="decode",
         name="chat",
         hostnames=(),
-        header=Header("x-canary", "true"),
+        header=Header(name="x-canary", value="true"),
         backend=Backend.POOL,
         port=None,
         picker=None,
@@ -90,7 +90,7 @@ def test_everything_can_be_written() -> None:
         component="server",
         name="chat",
         hostnames=("chat.example.com",),
-        header=Header("X-Chat-Canary", "1"),
+        header=Header(name="X-Chat-Canary", value="1"),
         port=8000,
         picker=Picker("{revision}-picker", 9002),
         adopt=("track", "blue"),
@@ -155,7 +155,7 @@ def test_fields_of_the_source_route_report_it_as_origin() -> None:
 
 def test_step_traffic_defaults_to_its_share_of_replicas() -> None:
     spec = f"{GRADUAL} [1, 25%, 100%]"
-    assert step_traffic(spec) == [Traffic(), Traffic(weight=25), Traffic(weight=100)]
+    assert step_traffic(spec) == [Traffic(weight=None), Traffic(weight=25), Traffic(weight=100)]
     assert origins(spec)["steps[1].traffic"] == ("its share of the replicas", "derived")
     assert origins(spec)["steps[25pct].traffic"] == ("25 %", "derived")
 
@@ -165,7 +165,11 @@ def test_explicit_step_traffic_is_kept() -> None:
     - {{name: canary, replicas: 1, traffic: {{header: true}}}}
     - {{name: tenth, replicas: 25%, traffic: {{header: true, weight: 10}}}}
     - 100%"""
-    assert step_traffic(spec) == [Traffic(True, 0), Traffic(True, 10), Traffic(weight=100)]
+    assert step_traffic(spec) == [
+        Traffic(header=True, weight=0),
+        Traffic(header=True, weight=10),
+        Traffic(weight=100),
+    ]
     assert origins(spec)["steps[canary].traffic"] == ("0 %, header", "as written")
     assert origins(spec)["steps[tenth].traffic"] == ("10 %, header", "as written")
 

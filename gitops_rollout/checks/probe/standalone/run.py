@@ -1,5 +1,6 @@
 """Probe a server by its URL: alone, beside another one, or against a recording."""
 
+import copy
 import re
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -39,7 +40,7 @@ from gitops_rollout.checks.probe.standalone.servers import (
 )
 from gitops_rollout.checks.probe.targets import Target
 from gitops_rollout.planner.state.facts import Answer, Finding
-from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint, probe_fingerprint
 from gitops_rollout.planner.state.timestamps import format_timestamp
 
 _POLL_SECONDS = 2
@@ -164,7 +165,7 @@ class _Run:
                 max_padding=recording.padding,
             )
         compares = self.probe.compare_answers and self.plan.stable is not None
-        return self._ask(replace(self.probe, compare_answers=compares), send, watch, circumstances)
+        return self._ask(copy.replace(self.probe, compare_answers=compares), send, watch, circumstances)
 
     def _record(self, file: Path) -> ProbeResult:
         """Ask every question that a later candidate may get, and keep the answers if the server passes."""
@@ -172,12 +173,12 @@ class _Run:
         watch = self._watch(None)
         watch.on_progress = lambda stage: self.plan.on_progress(f"recording: {stage}")
         recorder = Recorder(watch.send)
-        probe = replace(self.probe, load_test=self.probe.load_test and not is_second_run)
+        probe = copy.replace(self.probe, load_test=self.probe.load_test and not is_second_run)
         result = self._ask(probe, recorder.send, watch, self._find_circumstances())
         if result.verdict is not ProbeVerdict.PASSED:
             return result
         now = format_timestamp(datetime.now(UTC))
-        blank = StableAnswers("probe", 1, fingerprint(probe.to_json()), at=now)
+        blank = StableAnswers("probe", 1, probe_fingerprint(probe), at=now)
         answers = recorder.fill(blank, probe, self.candidate.key)
         if not answers.models:
             summary = "nothing was recorded, because the name of each model may hold a secret"

@@ -1,23 +1,23 @@
 """Read the probe's settings and its ProbeRequests outside a policy, with the policy's own rules."""
 
+import copy
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from pathlib import Path
 
-from pydantic import ValidationError
-from pydantic.alias_generators import to_camel
+from pydantic import TypeAdapter, ValidationError
 
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.api.documents.load_errors import Unreadable
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, at, text
-from gitops_rollout.api.policy.checks_schema import PROBE_FIELDS, CheckModel, check_from_model
+from gitops_rollout.api.policy.check_entries import PROBE_FIELDS, CheckEntry, CheckSpec
+from gitops_rollout.api.policy.checks import Check
 from gitops_rollout.api.policy.probe import PROBE, Probe, ProbeRequest
 from gitops_rollout.api.policy.probe_requests import KIND, read_probe_requests
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.validation import validation_problems
 
-_NAMES = sorted(map(to_camel, (*PROBE_FIELDS, "max_ratio")))
+_NAMES = sorted((*PROBE_FIELDS.values(), "maxRatio"))
 
 
 def read_settings(settings: Mapping[str, Json], requests_file: Path | None) -> Probe:
@@ -26,14 +26,16 @@ def read_settings(settings: Mapping[str, Json], requests_file: Path | None) -> P
         if name not in _NAMES:
             raise BadSettings(f"the probe has no setting {name[:40]!r}; it has {', '.join(_NAMES)}")
     try:
-        model = CheckModel.model_validate({"preset": PROBE, "compareAnswers": True, **settings})
+        check = TypeAdapter[Check](CheckEntry).validate_python(
+            {"preset": PROBE, "compareAnswers": True, **settings}
+        )
     except ValidationError as error:
-        problems = validation_problems(CheckModel, error, "POLICY_INVALID")
+        problems = validation_problems(CheckSpec, error, "POLICY_INVALID")
         raise BadSettings("\n".join(problem.located_message for problem in problems)) from None
-    probe = replace(check_from_model(model).probe or Probe(), is_standalone=True)
+    probe = copy.replace(check.probe or Probe(), is_standalone=True)
     if requests_file is not None:
         name, requests = _read_requests(requests_file, probe.requests_name)
-        return replace(probe, requests_name=name, requests=requests)
+        return copy.replace(probe, requests_name=name, requests=requests)
     if probe.requests_name:
         raise BadSettings("requests: name the file that has this document with --requests")
     return probe

@@ -253,7 +253,9 @@ def _included_traffic(context: GateContext, gate: Gate) -> Traffic | None:
 def _describe_shift(context: GateContext, gate: Gate) -> str:
     """Describe the candidate's traffic after a gate that moves no replicas."""
     return _describe_traffic(
-        Traffic(bool(gate.header), service_route.share_at_weight(context.state, gate.weight or 0))
+        Traffic(
+            header=bool(gate.header), weight=service_route.share_at_weight(context.state, gate.weight or 0)
+        )
     )
 
 

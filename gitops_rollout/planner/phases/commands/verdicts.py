@@ -29,7 +29,7 @@ from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, PlanInput, PublishedPlanInput
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.state.stable_answers import StableAnswers, fingerprint
+from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.workloads.registry import workload_ref
 
@@ -73,7 +73,7 @@ def record_verdict(inputs: PlanInput, builder: PlanBuilder, command: Command) ->
     if verdict.passed and state.candidate is None and check is not None and check.probe is not None:
         # There is no candidate to pass yet. This only lets stable stop without a record of its answers.
         others = tuple(other for other in state.verdicts if other.check != check.name)
-        blank = StableAnswers(check.name, state.attempt, fingerprint(check.probe.to_json()))
+        blank = StableAnswers(check.name, state.attempt, probe_fingerprint(check.probe))
         return _store_answers(builder.with_state(verdicts=others), blank)
     if (
         not verdict.passed

@@ -4,6 +4,7 @@ A rollout in progress keeps its strategy and its route, and keeps its steps unle
 compatible. Otherwise, deleting or shortening a policy would release the candidate all at once.
 """
 
+import copy
 from collections.abc import Collection
 from dataclasses import replace
 
@@ -26,20 +27,20 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     new, old = inputs.desired.policy, builder.policy
     if new is None or new == old:
         return builder
-    new = replace(
+    new = copy.replace(
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )
-    new = replace(new, gateway=_keep_pool_roles(inputs, builder, new.gateway))
-    is_unchanged = builder.state == builder.previous and replace(new, gateway=old.gateway) == old
+    new = copy.replace(new, gateway=_keep_pool_roles(inputs, builder, new.gateway))
+    is_unchanged = builder.state == builder.previous and copy.replace(new, gateway=old.gateway) == old
     if is_unchanged and route_edits.adds_only_names(old.gateway, new.gateway):
         return builder  # no object would change, but the commit would rebuild an open gate
     if new.gateway is not None:
         published = routing.published_route(builder.state)
         named = route_edits.keep_generated_names(inputs.key, new.gateway, published, old.gateway)
-        new = replace(new, gateway=named)
-        old = replace(old, gateway=old.gateway and route_edits.follow_source(old.gateway, named))
+        new = copy.replace(new, gateway=named)
+        old = copy.replace(old, gateway=old.gateway and route_edits.follow_source(old.gateway, named))
     if why := model_servers.why_unchangeable(routing.published_route(builder.state), new.gateway):
-        new = replace(new, gateway=old.gateway, steps=_frozen_steps(old, new))
+        new = copy.replace(new, gateway=old.gateway, steps=_frozen_steps(old, new))
         builder = builder.note("POLICY_FROZEN", why)
     if builder.state.candidate is not None:
         allowed = _keep_frozen_fields(old, new, builder.approvals.steps)
@@ -48,7 +49,7 @@ def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
             builder = builder.note("POLICY_FROZEN", message)
         new = allowed
         if builder.state.stops_stable_first and new.capacity != old.capacity:
-            new = replace(new, capacity=old.capacity)
+            new = copy.replace(new, capacity=old.capacity)
             builder = builder.note("POLICY_FROZEN", "stable has stopped: this rollout keeps its `capacity`")
     elif new.strategy != old.strategy and graphs.stable_borrows_workers(builder.state):
         # An earlier rollout changed only the routers, so stable's object (graph) has no workers of its own.
@@ -83,28 +84,28 @@ def _keep_frozen_fields(old: Policy, new: Policy, approved_steps: Collection[str
     A larger rollback window could shorten the rollout to one gate. The route determines the traffic of each
     step. The router policy must be undone in the same way as it was set up.
     """
-    new = replace(new, rollback_window=old.rollback_window, strategy=old.strategy)
-    new = replace(new, router_policy=old.router_policy)
+    new = copy.replace(new, rollback_window=old.rollback_window, strategy=old.strategy)
+    new = copy.replace(new, router_policy=old.router_policy)
     if new.replicas_from != old.replicas_from:
         # This switches between counts and percentages, which would change the published partition's meaning.
-        new = replace(new, replicas_from=old.replicas_from, steps=_frozen_steps(old, new), soak=old.soak)
+        new = copy.replace(new, replicas_from=old.replicas_from, steps=_frozen_steps(old, new), soak=old.soak)
     if old.router_policy.managed:
-        new = replace(new, proof=old.proof, contracts=old.contracts)
+        new = copy.replace(new, proof=old.proof, contracts=old.contracts)
     if uses_component_partitions(old.strategy):
         # Under graph partitions, the release groups keep the two revisions apart.
-        new = replace(new, release_groups=old.release_groups)
+        new = copy.replace(new, release_groups=old.release_groups)
     # A changed ModelServer is accepted, because a revision that replaces the candidate may need it.
     gateway = model_servers.with_server_of(old.gateway, new.gateway)
     if new.gateway == gateway and _keeps_steps(old, new, approved_steps):
         return new
-    return replace(new, gateway=gateway, steps=_frozen_steps(old, new), soak=old.soak)
+    return copy.replace(new, gateway=gateway, steps=_frozen_steps(old, new), soak=old.soak)
 
 
 def _frozen_steps(old: Policy, new: Policy) -> tuple[Step, ...]:
     """Return the old steps, with `gate: Merge` where the new policy no longer permits their mode."""
     asks_for_merges = all(step.gate is GateMode.MERGE for step in new.steps)
     return tuple(
-        replace(step, gate=GateMode.MERGE)
+        copy.replace(step, gate=GateMode.MERGE)
         if new.proof is Proof.MANUAL or (step.gate is GateMode.ONCE and asks_for_merges)
         else step
         for step in old.steps

@@ -95,7 +95,7 @@ def _stage_gate(
         to_replicas(bounds.counts, target),
         step_weight(step),
         has_begun=state.published.step == step.name or _has_underused_replicas(state, now),
-        edits_header=traffic_gate(Traffic(can_answer, 0)) is not None,
+        edits_header=traffic_gate(Traffic(header=can_answer, weight=0)) is not None,
     )
     move = next_move(now, goal)
     partition = to_partition(bounds.counts, move.candidate, target)
@@ -106,7 +106,7 @@ def _stage_gate(
         current = {name: state.partition.get(name, number) for name, number in partition.items()}
         return build_step_gate(history, state, step, lowest_partition(current, partition), bounds)
     if move.action is Action.RAISE_WEIGHT:
-        return traffic_gate(Traffic(can_answer, move.weight))
+        return traffic_gate(Traffic(header=can_answer, weight=move.weight))
     # The shutdown needs its gate even if stable has no replicas left.
     retires = move.weight == 100 and not any(move.stable.values())
     if not (retires or move.action is Action.SHRINK_STABLE) or graphs.is_shut_down(state, state.stable):

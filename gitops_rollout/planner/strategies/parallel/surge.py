@@ -4,6 +4,7 @@ The forecast makes every move of the rollout, so it follows weights, `capacity` 
 Pods that are still terminating are not counted.
 """
 
+import copy
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
@@ -39,7 +40,9 @@ _OLD, _NEW = "old", "new"
 
 def policy_towards(kind: Kind, state: State, revision: str) -> Policy:
     """Return the policy with the steps that a rollout to `revision` takes. A former stable takes fewer."""
-    return replace(state.accepted.parsed_policy, steps=rollout_steps(kind, replace(state, offered=revision)))
+    return copy.replace(
+        state.accepted.parsed_policy, steps=rollout_steps(kind, replace(state, offered=revision))
+    )
 
 
 def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Collection[str] = ()) -> Surge:
@@ -50,7 +53,7 @@ def forecast_surge(kind: Kind, policy: Policy, old: Spec, new: Spec, routers: Co
     elif policy.gateway is not None:
         # A state stores only a resolved route, which `diff` may lack. Sizes depend on its component alone.
         route = Gateway(parents=({},), rules=({},), component=policy.gateway.component, name=_NEW)
-        policy = replace(policy, gateway=route)
+        policy = copy.replace(policy, gateway=route)
     if policy.proof is Proof.CLUSTER:  # the steps divide a planner's workers too
         planned = kind.planned_components(new.text, new.controls)
         totals = observed_counts(new.controls) | {name: kind.counts(new.controls)[name] for name in planned}

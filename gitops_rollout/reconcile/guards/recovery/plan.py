@@ -4,6 +4,7 @@ The running revision becomes stable under its live name. If the source has anoth
 offers it like any change. Approvals, rejections and the progress of a rollout are not in the cluster.
 """
 
+import copy
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import permutations
@@ -140,7 +141,9 @@ def _with_traffic(inputs: PlanInput, builder: PlanBuilder, own: OwnObjects) -> P
     routed = recover_traffic(inputs, builder, own)
     policy = builder.policy
     if routed is not None and policy.gateway is not None:
-        policy = replace(policy, gateway=keep_generated_names(inputs.key, policy.gateway, routed.route, None))
+        policy = copy.replace(
+            policy, gateway=keep_generated_names(inputs.key, policy.gateway, routed.route, None)
+        )
     return builder.with_state(
         routed=routed, accepted=replace(builder.state.accepted, policy=policy.to_json())
     )

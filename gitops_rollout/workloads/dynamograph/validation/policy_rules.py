@@ -181,7 +181,7 @@ def _check_router_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
 
 
 def _check_parallel_settings(spec: Spec, policy: Policy) -> Iterator[Problem]:
-    if not policy.renames_graph:
+    if not policy.renames:
         name = spec.key.name
         message = (
             f"with Parallel, each revision is a separate graph named r<10 hex>-{name}, so after the first "

@@ -34,7 +34,7 @@ def check_policy(policy: Policy) -> Iterator[Problem]:
 def check_parallel_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the policy settings and name lengths that strategy Parallel cannot support."""
     name = spec.key.name
-    if not policy.renames_graph:
+    if not policy.renames:
         message = (
             f"with Parallel, each revision is a separate ModelServing named r<10 hex>-{name}, so after the "
             f"first rollout none is called {name} any more. To accept that, write renames: Accepted"

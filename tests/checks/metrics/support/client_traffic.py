@@ -1,7 +1,8 @@
 """Seeded requests to stable and a candidate, counted as vLLM counts them for the `errors` preset."""
 
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from itertools import accumulate
 from random import Random
 

@@ -1,6 +1,6 @@
 """The subject and summary of a gate: its step, what it restarts, what comes next and how to stop."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 from gitops_rollout.api.impact import FieldChange, Impact, Verdict

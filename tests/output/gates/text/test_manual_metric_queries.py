@@ -1,6 +1,6 @@
 """The metric queries that a gate asks its reviewer to run."""
 
-from dataclasses import replace
+from copy import replace
 from itertools import pairwise
 
 from gitops_rollout.api.json_values import Object
@@ -15,8 +15,8 @@ from gitops_rollout.workloads.registry import workload_ref
 from tests.planner.support.routed import RoutedStage, routed_policy
 from tests.planner.support.stage import KEY, Stage, groups, roles, steps
 
-ERRORS = Check("errors", preset=Preset.ERRORS, maximum=0.01)
-OWN = Check("busy", query="sum(rate(busy_total{{pods}}[{window}]))", minimum=1)
+ERRORS = Check(name="errors", preset=Preset.ERRORS, maximum=0.01)
+OWN = Check(name="busy", query="sum(rate(busy_total{{pods}}[{window}]))", minimum=1)
 
 
 def checked(*checks: Check, soak: int = 1800) -> Policy:
@@ -66,7 +66,12 @@ def test_section_is_empty_without_a_candidate() -> None:
 
 def test_rollout_by_role_queries_only_the_changed_role() -> None:
     both: dict[str, Object] = {"decode": {"image": "vllm:1", "replicas": 2}, "prefill": {"image": "vllm:1"}}
-    policy = Policy((Step("1", Share(1), checks=(OWN,)), Step("all", Share(100, percent=True))))
+    policy = Policy(
+        steps=(
+            Step(name="1", replicas=Share(1), checks=(OWN,)),
+            Step(name="all", replicas=Share(100, percent=True)),
+        )
+    )
     stage = Stage(roles(both), policy).settle()
     changed: Object = {"image": "vllm:2", "replicas": 2}
     stage.source(roles({**both, "decode": changed})).settle().through("1")
@@ -75,7 +80,7 @@ def test_rollout_by_role_queries_only_the_changed_role() -> None:
 
 
 def test_a_relative_limit_comes_with_queries_that_read_stable() -> None:
-    stage = after_first_step(checked(ERRORS, Check("ttft", preset=Preset.TTFT, max_ratio=1.5)))
+    stage = after_first_step(checked(ERRORS, Check(name="ttft", preset=Preset.TTFT, max_ratio=1.5)))
     lines = metrics_section(stage).splitlines()
     compared = {
         meaning.strip(): query for meaning, query in pairwise(lines) if stage.revision("vllm:1") in query

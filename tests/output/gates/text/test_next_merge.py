@@ -1,6 +1,6 @@
 """A gate says whether the next one needs a merge, and the rollout then does as it said."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

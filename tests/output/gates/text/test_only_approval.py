@@ -42,7 +42,10 @@ def test_status_and_gate_agree_on_one_replica(tmp_path, fields, pods, effect):
 
 @pytest.mark.parametrize("name", ["chat", "llama-3-70b-instruct"])
 def test_a_single_approval_names_the_version_the_outcome_and_the_checks(name):
-    checks = (Check("errors", external=True, on_failure=OnFailure.ROLLBACK), Check("eval", external=True))
+    checks = (
+        Check(name="errors", external=True, on_failure=OnFailure.ROLLBACK),
+        Check(name="eval", external=True),
+    )
     workload = Pool(8).add(steps=(*STEPS[:-1], replace(STEPS[-1], checks=checks))).settle()
     plan = workload.last.plan
     key = replace(workload.key, name=name)

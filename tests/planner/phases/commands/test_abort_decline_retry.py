@@ -106,7 +106,7 @@ def test_repeating_an_abort_changes_nothing() -> None:
 def test_suspend_closes_the_gate_but_allows_a_rollback() -> None:
     stage = rolling("1")
     assert stage.policy is not None
-    stage.policy = Policy(stage.policy.steps, suspend=True)
+    stage.policy = Policy(steps=stage.policy.steps, suspend=True)
     assert stage.settle().gate is None
     assert stage.source(groups(A)).settle().image == A
 
@@ -114,6 +114,6 @@ def test_suspend_closes_the_gate_but_allows_a_rollback() -> None:
 def test_a_gate_merged_as_the_policy_suspends_counts_and_the_next_is_not_asked() -> None:
     stage = rolling("1").merge(settle=False)
     assert stage.policy is not None
-    stage.policy = Policy(stage.policy.steps, suspend=True)
+    stage.policy = Policy(steps=stage.policy.steps, suspend=True)
     assert stage.settle().in_force == (2, 2, "50pct")
     assert stage.gate is None

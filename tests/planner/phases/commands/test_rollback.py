@@ -1,6 +1,6 @@
 """`rollback` finds its target by id, by number or by default, and `--now` skips the gate."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -95,7 +95,9 @@ def test_now_is_refused_for_a_revision_that_was_never_stable():
 
 
 def test_repeating_now_stops_no_serving_pods_of_a_parallel_workload():
-    stage = parallel_serving.rolling(policy=replace(parallel_serving.PARALLEL, capacity=Capacity(Amount(1))))
+    stage = parallel_serving.rolling(
+        policy=replace(parallel_serving.PARALLEL, capacity=Capacity(max_surge=Amount(1)))
+    )
     while stage.gate is not None:
         stage.merge()
     sizes = {parallel_serving.NEW: 4, parallel_serving.OLD: 1}

@@ -1,7 +1,7 @@
 """Under Cluster proof a rollout advances only after its checks pass, and a failed check can roll it back."""
 
 from collections.abc import Mapping
-from dataclasses import replace
+from copy import replace
 from types import MappingProxyType
 
 import pytest
@@ -20,7 +20,7 @@ from tests.planner.support.routed import step
 
 pytestmark = pytest.mark.slow
 
-TTFT = Check("ttft", preset=Preset.TTFT, engine=Engine.VLLM, maximum=2)
+TTFT = Check(name="ttft", preset=Preset.TTFT, engine=Engine.VLLM, maximum=2)
 FINAL = replace(TTFT, on_failure=OnFailure.ROLLBACK)
 SLOW = "p95 time to first token at worst 3.1 s (2026-05-01T12:07:00Z); good is at most 2 s"
 YES, NO, UNKNOWN = Answer.YES, Answer.NO, Answer.UNKNOWN

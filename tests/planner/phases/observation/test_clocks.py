@@ -1,6 +1,6 @@
 """Soak, drain and progress deadline each have their own clock."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest

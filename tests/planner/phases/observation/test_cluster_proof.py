@@ -3,7 +3,7 @@
 Some then open a gate, and the rest are automatic.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -281,7 +281,7 @@ def test_scaling_stable_down_does_not_repeat_the_soak() -> None:
 
 @pytest.mark.slow
 def test_capacity_limited_step_finishes_without_another_gate() -> None:
-    terms = policy(proof=Proof.CLUSTER, capacity=Capacity(Amount(25, percent=True)))
+    terms = policy(proof=Proof.CLUSTER, capacity=Capacity(max_surge=Amount(25, percent=True)))
     stage = mid_rollout("canary", "half-traffic", "all", terms=terms)
     assert (stage.gate, stage.sizes) == (None, {NEW: SIZES})
 

@@ -14,7 +14,7 @@ from tests.planner.support.observed import NEW, OLD
 from tests.planner.support.routed import routed_policy, step
 from tests.planner.support.stage import groups, rolling, steps
 
-PLAIN = Check("eval", external=True)
+PLAIN = Check(name="eval", external=True)
 FIRST = replace(PLAIN, before_traffic=True)
 FINAL = replace(FIRST, on_failure=OnFailure.ROLLBACK)
 

@@ -1,6 +1,6 @@
 """During a downtime, a load that ends with an error of its own is not tried again."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest
@@ -13,7 +13,9 @@ from gitops_rollout.planner.state.timestamps import format_timestamp
 from tests.planner.support.graphs import SIZES, graph
 from tests.planner.support.observed import CLUSTER, NEW, attached, starting
 
-DOWNTIME = replace(CLUSTER, capacity=Capacity(Amount(0), Amount(1), accepts_downtime=True))
+DOWNTIME = replace(
+    CLUSTER, capacity=Capacity(max_surge=Amount(0), max_unavailable=Amount(1), accepts_downtime=True)
+)
 SINGLE = dict.fromkeys(SIZES, 1)
 ROUTER, *_, WORKER = SIZES
 SPEC = {

@@ -1,6 +1,6 @@
 """An unhealthy candidate is rolled back, a blip is forgiven, and a broken stable can be repaired."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

@@ -1,6 +1,6 @@
 """The steps are skipped only for a stable that has no ready pod, and will get none."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest

@@ -1,6 +1,6 @@
 """A step that passes on low traffic is recorded, and its probe runs again before the next gate."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

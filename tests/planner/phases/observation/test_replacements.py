@@ -1,6 +1,6 @@
 """Pods that are replaced without becoming Ready are a crash loop. Slow starts and evictions are not."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 

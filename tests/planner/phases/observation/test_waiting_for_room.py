@@ -1,6 +1,6 @@
 """Rollouts whose pods get no room: they wait, give stable its replicas back, and take turns."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 
 import pytest
@@ -15,8 +15,8 @@ from tests.planner.support.gpu_pool import NEW, NO_ROOM, OLD, STEPS, Pool, Worke
 
 pytestmark = pytest.mark.slow
 
-NO_SURGE = Capacity(Amount(0), Amount(1))
-SURGE_ONE = Capacity(Amount(1))
+NO_SURGE = Capacity(max_surge=Amount(0), max_unavailable=Amount(1))
+SURGE_ONE = Capacity(max_surge=Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 
 
@@ -202,7 +202,7 @@ def startup_probe(minutes):
         ({}, Timeouts(), 150, False),
         (startup_probe(180), Timeouts(), 170, True),
         (startup_probe(180), Timeouts(progress=5400), 110, False),
-        (startup_probe(180), Timeouts(written=frozenset({"progress"})), 70, False),
+        (startup_probe(180), Timeouts(progress=3600), 70, False),
     ],
 )
 def test_the_deadline_allows_for_the_startup_probe_unless_the_policy_sets_it(

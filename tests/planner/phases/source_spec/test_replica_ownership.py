@@ -1,6 +1,6 @@
 """Handing replicas over to the cluster: a published count is removed only by merging the `replicas` gate."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from hypothesis import given
@@ -18,7 +18,7 @@ from tests.planner.support.stage import Stage, groups, role_of, roles, steps
 SOURCE = steps("25%", "100%")
 CLUSTER = replace(SOURCE, replicas_from=ReplicasFrom.CLUSTER)
 ADAPTED: Object = {"scalingAdapter": {}}
-WHOLE = Policy(SOURCE.steps[-1:])
+WHOLE = Policy(steps=SOURCE.steps[-1:])
 
 
 def chat(replicas: int | None = 4, image: str = "engine:a") -> Object:

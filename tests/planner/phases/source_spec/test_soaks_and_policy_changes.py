@@ -91,7 +91,13 @@ def test_change_of_an_immutable_field_is_refused_and_the_rollout_continues() -> 
 def test_editing_a_step_changes_its_gate() -> None:
     stage = rolling("1")
     before = stage.gate
-    stage.policy = Policy((Step("1", Share(1)), Step("50pct", Share(75, percent=True)), SOAKED.steps[2]))
+    stage.policy = Policy(
+        steps=(
+            Step(name="1", replicas=Share(1)),
+            Step(name="50pct", replicas=Share(75, percent=True)),
+            SOAKED.steps[2],
+        )
+    )
     assert before is not None
     assert stage.settle().gate is not None
     assert stage.gate is not None
@@ -100,7 +106,13 @@ def test_editing_a_step_changes_its_gate() -> None:
 
 def test_merged_gate_keeps_its_effect_when_its_step_is_edited() -> None:
     stage = rolling("1").merge(settle=False)
-    stage.policy = Policy((Step("1", Share(1)), Step("50pct", Share(75, percent=True)), SOAKED.steps[2]))
+    stage.policy = Policy(
+        steps=(
+            Step(name="1", replicas=Share(1)),
+            Step(name="50pct", replicas=Share(75, percent=True)),
+            SOAKED.steps[2],
+        )
+    )
     assert stage.settle().in_force == (2, 2, "50pct")
 
 

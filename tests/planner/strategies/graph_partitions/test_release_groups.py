@@ -88,7 +88,7 @@ def test_without_groups_a_part_may_change() -> None:
     assert refusals(mid_rollout(wanted=graph_changing(NEW, "Frontend"))) == []
 
 
-SERVING = ReleaseGroup("serving", ("Frontend", "Decode", "Prefill"))
+SERVING = ReleaseGroup(name="serving", components=("Frontend", "Decode", "Prefill"))
 KEEPS = Contract.between("router", "worker", "frontend-worker/1.5")
 
 
@@ -109,7 +109,7 @@ def test_policy_contract_must_be_committed_before_the_change() -> None:
     assert refusals(stage) == []
 
 
-@pytest.mark.parametrize("dropped", [(), (ReleaseGroup("serving", ("Decode", "Prefill")),)])
+@pytest.mark.parametrize("dropped", [(), (ReleaseGroup(name="serving", components=("Decode", "Prefill")),)])
 def test_group_must_be_dropped_before_a_partial_change(dropped: tuple[ReleaseGroup, ...]) -> None:
     stage = resting(in_place_policy(release_groups=(SERVING,)))
     stage.policy = in_place_policy(release_groups=dropped)

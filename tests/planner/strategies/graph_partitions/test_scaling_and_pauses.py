@@ -72,8 +72,8 @@ def test_source_partition_also_limits_the_other_components() -> None:
 def test_component_of_another_release_group_advances_independently() -> None:
     policy = in_place_policy(
         release_groups=(
-            ReleaseGroup("one", ("Frontend", "Prefill", "Decode")),
-            ReleaseGroup("two", ("Planner",)),
+            ReleaseGroup(name="one", components=("Frontend", "Prefill", "Decode")),
+            ReleaseGroup(name="two", components=("Planner",)),
         )
     )
     more = sizes(Planner=1)

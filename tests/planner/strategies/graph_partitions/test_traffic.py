@@ -3,7 +3,7 @@ traffic.
 """
 
 from collections.abc import Mapping
-from dataclasses import replace
+from copy import replace
 from itertools import groupby, pairwise
 
 import pytest

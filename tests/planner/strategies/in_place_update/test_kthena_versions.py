@@ -1,6 +1,6 @@
 """Gates and partitions adapt to the behaviour of each Kthena version."""
 
-from dataclasses import replace
+from copy import replace
 from typing import ClassVar
 
 import pytest

@@ -1,6 +1,7 @@
 """The planner corrects partitions and parking for the ordinals that really run."""
 
-from dataclasses import dataclass, replace
+from copy import replace
+from dataclasses import dataclass
 from typing import ClassVar
 
 import pytest

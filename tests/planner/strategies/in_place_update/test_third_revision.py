@@ -85,7 +85,7 @@ def test_an_abort_rejects_the_second_revision_while_the_third_has_no_pods() -> N
 def test_history_limit_of_zero_keeps_serving_revisions() -> None:
     stage = third_offered_after("1", "50pct")
     assert stage.policy is not None
-    stage.policy = type(stage.policy)(stage.policy.steps, revision_history_limit=0, rollback_window=0)
+    stage.policy = type(stage.policy)(steps=stage.policy.steps, revision_history_limit=0, rollback_window=0)
     assert stage.settle().revision(B)
     stage.through("50pct", "100pct", "complete")
     assert len(stage.state.inventory) == 2

@@ -1,6 +1,6 @@
 """Parallel rollouts of an autoscaled ModelServing, in a cluster that follows each commit at once."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -179,11 +179,14 @@ def test_no_gate_opens_until_the_count_is_known():
 
 
 def test_max_surge_is_reported_as_not_binding_the_autoscaler():
-    assert "AUTOSCALER_SURGE" in offered(policy=replace(AUTOSCALED, capacity=Capacity(Amount(1)))).codes
+    assert (
+        "AUTOSCALER_SURGE"
+        in offered(policy=replace(AUTOSCALED, capacity=Capacity(max_surge=Amount(1)))).codes
+    )
 
 
 def test_max_surge_takes_no_replica_from_a_candidate_that_the_autoscaler_has_grown():
-    stage = offered(policy=replace(AUTOSCALED, capacity=Capacity(Amount(2))))
+    stage = offered(policy=replace(AUTOSCALED, capacity=Capacity(max_surge=Amount(2))))
     for _ in range(20):
         if autoscaling.scaled_revision(stage.advance().state) == stage.state.candidate:
             break

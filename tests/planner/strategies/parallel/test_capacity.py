@@ -1,6 +1,7 @@
 """The sizes and weights of a routed rollout, and of its abort, under each `capacity`."""
 
-from dataclasses import dataclass, field, replace
+from copy import replace
+from dataclasses import dataclass, field
 
 import pytest
 from hypothesis import example, given, settings
@@ -29,8 +30,8 @@ pytestmark = pytest.mark.slow
 
 OLD = "engine:1.0.0"
 NEW = "engine:2.0.0"
-NO_SURGE = Capacity(Amount(0), Amount(1))
-SURGE_ONE = Capacity(Amount(1))
+NO_SURGE = Capacity(max_surge=Amount(0), max_unavailable=Amount(1))
+SURGE_ONE = Capacity(max_surge=Amount(1))
 DOWNTIME = replace(NO_SURGE, accepts_downtime=True)
 STEPS = (step(1, name="canary"), step("50%", name="half"), step("100%", name="all"))
 NEEDED = Hold(HoldKind.STABLE_NEEDED, "a change of a route", ("HTTPRoute/chat",))
@@ -112,7 +113,9 @@ def test_the_merge_itself_stays_within_the_limit(capacity, count):
 @example({"Frontend": 2, "Prefill": 2, "Decode": 7}, 1, 0, 10)
 def test_any_graph_finishes_within_its_limits(sizes, unavailable, surge, weight):
     steps = (step(1, weight=1, name="canary"), step("75%", weight=weight, name="most"), STEPS[-1])
-    stage = offered(Capacity(Amount(surge), Amount.parse(unavailable)), steps, **sizes)
+    stage = offered(
+        Capacity(max_surge=Amount(surge), max_unavailable=Amount.parse(unavailable)), steps, **sizes
+    )
     for *_, percent in stage.merges():
         published = stage.sizes
         for name, count in sizes.items():

@@ -101,7 +101,7 @@ def test_candidate_may_add_a_component() -> None:
 
 
 def test_small_surge_takes_more_gates() -> None:
-    tight = policy(capacity=Capacity(Amount(25, percent=True)))
+    tight = policy(capacity=Capacity(max_surge=Amount(25, percent=True)))
     stage = mid_rollout(
         "canary", "canary-traffic", "half-traffic", "drained", "half", "half-traffic", terms=tight
     )
@@ -110,7 +110,7 @@ def test_small_surge_takes_more_gates() -> None:
 
 
 def test_small_surge_is_respected_until_the_rollout_completes() -> None:
-    stage = mid_rollout(terms=policy(capacity=Capacity(Amount(1), Amount(1))))
+    stage = mid_rollout(terms=policy(capacity=Capacity(max_surge=Amount(1), max_unavailable=Amount(1))))
     while stage.gate is not None:
         assert_within(stage, 1)
         stage.merge()

@@ -2,7 +2,7 @@
 stable.
 """
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -15,7 +15,7 @@ from tests.planner.support.stage import groups
 
 pytestmark = pytest.mark.slow
 
-NO_SURGE = replace(PARALLEL, capacity=Capacity(Amount(0), Amount(1)))
+NO_SURGE = replace(PARALLEL, capacity=Capacity(max_surge=Amount(0), max_unavailable=Amount(1)))
 
 
 def test_each_step_grows_the_candidate_and_shrinks_stable_by_the_previous_step() -> None:
@@ -126,7 +126,7 @@ def test_state_records_the_share_that_the_candidate_has_proven() -> None:
 
 @pytest.mark.parametrize(("before", "after", "merges"), [(4, 6, 1), (4, 6, 2), (4, 12, 3), (8, 4, 2)])
 def test_scaling_in_mid_rollout_stays_within_max_surge(before: int, after: int, merges: int) -> None:
-    stage = rolling(policy=replace(PARALLEL, capacity=Capacity(Amount(1))), replicas=before)
+    stage = rolling(policy=replace(PARALLEL, capacity=Capacity(max_surge=Amount(1))), replicas=before)
     for _ in range(merges):
         stage.merge()
     stage.source(groups(NEW, after)).settle()

@@ -1,6 +1,6 @@
 """The forecast peak of a Parallel rollout equals the most that the planner then publishes."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 
@@ -14,9 +14,13 @@ from tests.planner.support.stage import groups
 
 pytestmark = pytest.mark.slow
 
-CAPACITIES = [Capacity(), Capacity(Amount(1))]
+CAPACITIES = [Capacity(), Capacity(max_surge=Amount(1))]
 if LONG:
-    CAPACITIES += [Capacity(Amount(2), Amount(1)), Capacity(None, Amount(1)), Capacity(Amount(0), Amount(1))]
+    CAPACITIES += [
+        Capacity(max_surge=Amount(2), max_unavailable=Amount(1)),
+        Capacity(max_surge=None, max_unavailable=Amount(1)),
+        Capacity(max_surge=Amount(0), max_unavailable=Amount(1)),
+    ]
 
 
 def published_sizes(stage):

@@ -143,7 +143,7 @@ def test_a_paused_router_holds_the_rollout() -> None:
 
 
 def test_surge_applies_only_to_routers() -> None:
-    tight = policy(capacity=Capacity(Amount(1), Amount(0)))
+    tight = policy(capacity=Capacity(max_surge=Amount(1), max_unavailable=Amount(0)))
     stage = mid_rollout(terms=tight)
     while stage.gate is not None:
         assert all(total_replicas(stage.line.files)[name] == SIZES[name] for name in ALL_WORKERS)
