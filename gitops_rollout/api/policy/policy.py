@@ -22,7 +22,7 @@ from pydantic import (
 
 from gitops_rollout.api.base_model import ANY_FORM, Duration, WrittenAs
 from gitops_rollout.api.duration import format_duration
-from gitops_rollout.api.json_values import Json, Object, mapping
+from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Window
 from gitops_rollout.api.policy.check_entries import CheckEntry
 from gitops_rollout.api.policy.checks import Check
@@ -41,7 +41,6 @@ from gitops_rollout.api.policy.fields import (
 )
 from gitops_rollout.api.policy.gateway import Gateway, Traffic
 from gitops_rollout.api.policy.router_settings import ISOLATION, RouterSettings
-from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.soak import AUTO, SHORTEST_AUTO_SECONDS, Soak, WrittenSoak, full_length
 from gitops_rollout.api.policy.steps import Share, step_faults
 from gitops_rollout.api.policy.strategy import (
@@ -459,11 +458,7 @@ class Policy(GraphFields, _SharedFields):
         return {group.name: frozenset(group.components) for group in self.release_groups} or declared
 
     def to_json(self) -> Object:
-        return SHORT_POLICY.shorten(dump_fields(POLICY_FIELDS, self))
-
-    @classmethod
-    def from_json(cls, value: Json) -> Self:
-        return super().from_json(SHORT_POLICY.expand(mapping(value)))
+        return dump_fields(POLICY_FIELDS, self)
 
 
 BUILT_IN_POLICY = Policy()

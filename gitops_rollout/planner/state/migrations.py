@@ -6,7 +6,8 @@ an upgrade makes no commit and rebuilds no gate.
 
 from dataclasses import asdict
 
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Object, mapping
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.planner.state.format_version import FORMAT, RENDERER
 from gitops_rollout.planner.state.inherited import Inherited
 from gitops_rollout.workloads.values import without
@@ -41,9 +42,19 @@ def migrate(stored: Object, number: int) -> Object:
     state = without(stored, ("format",))
     if number < 3:  # `maxSurge: 0` could still surge
         state = {**state, "formerSizes": True}
-    if number < 8:  # this key was always null
-        state = without(state, ("adopted",))
+    if number < 8:
+        state = without(state, ("adopted",))  # this key was always null
+        state = _expand_policy(state)
     return {**state, "inherited": asdict(_list_inherited_rules(number))}
+
+
+def _expand_policy(state: Object) -> Object:
+    """Fill in the defaults of 0.6.0 that a stored policy left out. The models' own may have changed."""
+    accepted = mapping(state.get("accepted"))
+    policy = accepted.get("policy")
+    if not isinstance(policy, dict):
+        return state  # validation refuses it
+    return {**state, "accepted": {**accepted, "policy": SHORT_POLICY.expand(policy)}}
 
 
 def _list_inherited_rules(number: int) -> Inherited:

@@ -17,6 +17,7 @@ from typing import Literal
 from gitops_rollout.api.json_values import Json, Object, text
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.strategy import Contract, Strategy
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
@@ -94,8 +95,11 @@ class Accepted:
 
     @property
     def policy_digest(self) -> str:
-        """Return a digest of the policy without `suspend` and the route's fields that need no approval."""
-        approved: Object = {**self.policy, "suspend": False}
+        """Return a digest of the policy without `suspend` and the route's fields that need no approval.
+
+        It covers the short form, so that approvals which earlier releases recorded stay valid.
+        """
+        approved: Object = {**SHORT_POLICY.shorten(self.policy), "suspend": False}
         gateway = self.parsed_policy.gateway
         if gateway is not None and (gated := gateway.gated) != gateway:
             approved["gateway"] = gated.to_json()

@@ -15,6 +15,7 @@ from gitops_rollout.api.policy.policy import (
     POLICY_FIELDS,
     TIMEOUT_FIELDS,
     Policy,
+    PolicySpec,
 )
 from gitops_rollout.api.policy.weakening import find_weakenings
 from tests.api.policy.field_values import EXAMPLES, NOT_MERGED, PROPERTIES, values_of
@@ -60,6 +61,26 @@ def test_a_ranking_has_every_choice():
             assert sorted(field.weaker.choices) == sorted(values_of(field.key))
 
 
+def test_a_written_default_differs_from_an_omitted_or_null_field():
+    policy = merged(
+        rollbackWindow=3, parking=None, renamesGraph="Accepted", steps=[{"replicas": "100%", "soak": 0}]
+    )
+    assert policy.model_fields_set == {"proof", "rollback_window", "renames", "steps"}
+    assert policy.steps[0].model_fields_set == {"replicas", "soak"}
+    assert merge_documents([], observed=True).policy.model_fields_set == set()
+    assert Policy.from_json(policy.to_json()).model_fields_set == set()
+
+
+@pytest.mark.parametrize(
+    ("written", "omitted"),
+    [({"suspend": False}, {}), ({"steps": [{"replicas": "100%", "soak": 0}]}, {"steps": ["100%"]})],
+)
+def test_caches_tell_a_written_default_from_an_omitted_field(written, omitted):
+    first, second = map(PolicySpec.model_validate, (written, omitted))
+    assert first != second
+    assert repr(first) != repr(second)
+
+
 def test_stored_keys_keep_their_order():
     order = (
         "steps soak proof suspend deletion revisionHistoryLimit onNewRevision replicasFrom rollbackWindow "
@@ -67,7 +88,7 @@ def test_stored_keys_keep_their_order():
         "routerPolicy failureThreshold"
     )
     policy = merged(**{name: values_of(name)[-1] for name in sorted(order.split())})
-    assert " ".join(policy.to_json()) == order
+    assert " ".join(policy.to_json()) == f"{order} cleanup"
 
 
 def test_weakenings_keep_their_order():

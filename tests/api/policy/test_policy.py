@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Deletion, GateMode, Policy, Proof, Step
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.steps import RESERVED_STEPS, Share
 
 WHOLE = Share(100, percent=True)
@@ -90,7 +91,9 @@ def test_a_recorded_policy_without_a_field_is_refused(field: str) -> None:
 
 
 def test_a_recorded_policy_is_plain_and_readable() -> None:
-    assert Policy(steps=(Step(name="all", replicas=WHOLE, soak=5400),), soak=60).to_json() == {
+    assert SHORT_POLICY.shorten(
+        Policy(steps=(Step(name="all", replicas=WHOLE, soak=5400),), soak=60).to_json()
+    ) == {
         "steps": [{"name": "all", "replicas": "100%", "soak": "1h30m", "gate": "Merge"}],
         "soak": "1m",
         "proof": "Manual",

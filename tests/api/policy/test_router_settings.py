@@ -49,8 +49,8 @@ def test_router_settings_round_trip_through_the_rollout_file(terms: RouterSettin
     assert Policy.from_json(json.loads(json.dumps(policy.to_json()))) == policy
 
 
-def test_default_isolation_mode_is_not_recorded() -> None:
-    assert "routerPolicy" not in BUILT_IN_POLICY.to_json()
+def test_default_isolation_mode_is_recorded() -> None:
+    assert BUILT_IN_POLICY.to_json()["routerPolicy"] == {"mode": "Isolation"}
     assert merged("routerPolicy: {mode: Isolation}").policy == BUILT_IN_POLICY
 
 

@@ -73,7 +73,7 @@ def test_a_policy_of_a_graph_reads_back_from_the_rollout_file(policy: Policy) ->
     assert Policy.from_json(json.loads(json.dumps(policy.to_json()))) == policy
 
 
-def test_default_values_are_not_recorded() -> None:
+def test_written_defaults_are_recorded_like_omitted_ones() -> None:
     assert set(
         Policy(
             capacity=Capacity(), timeouts=Timeouts(drain=600, rollback=600, progress=3600, settle=10)
@@ -105,9 +105,8 @@ def test_recorded_policy_uses_policy_syntax() -> None:
         contracts=(Contract.between("router", "worker", "frontend-worker/1.5"),),
         retire_delay=1800,
     )
-    assert {
-        name: value for name, value in policy.to_json().items() if name not in BUILT_IN_POLICY.to_json()
-    } == {
+    short, built_in = (SHORT_POLICY.shorten(each.to_json()) for each in (policy, BUILT_IN_POLICY))
+    assert {name: value for name, value in short.items() if name not in built_in} == {
         "strategy": "NewGraph",
         "renamesGraph": "Accepted",
         "capacity": {"maxSurge": "25%", "maxUnavailable": 1},

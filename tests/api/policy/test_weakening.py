@@ -4,6 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.policy.policy import Policy
+from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.api.policy.weakening import find_weakenings
 
 CHECK = {"name": "errors", "preset": "errors", "max": 0.01, "noData": "Hold", "onFailure": "Rollback"}
@@ -19,7 +20,7 @@ def policy(steps="[1, 50%, 100%]", soak="30m", gate="Merge", check=(), traffic=N
     ]
     written[0] |= {"traffic": traffic} if traffic else {}
     base = Policy().to_json() | {"proof": "Cluster", "windows": [WEEKDAYS]}
-    return Policy.from_json(base | {"steps": written} | fields)
+    return Policy.from_json(SHORT_POLICY.expand(base | {"steps": written} | fields))
 
 
 @pytest.mark.parametrize(

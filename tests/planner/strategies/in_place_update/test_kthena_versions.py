@@ -233,6 +233,6 @@ def test_parked_workload_keeps_its_partition_during_a_rollback() -> None:
     assert stage.through("complete").partition == "100%"
 
 
-def test_parking_round_trips_and_is_omitted_by_default() -> None:
+def test_parking_round_trips_and_is_off_by_default() -> None:
     assert Policy.from_json(PARKED.to_json()) == PARKED
-    assert "parking" not in BUILT_IN_POLICY.to_json()
+    assert BUILT_IN_POLICY.to_json()["parking"] is False

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 1-7cb60130e4
+fence: 1-938f4cf3a9
 approved: null
 state:
   format: 8
@@ -21,7 +21,14 @@ state:
         Prefill:
           replicas: 2
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         backend: Service
         canaryHeader:
@@ -42,6 +49,8 @@ state:
               type: PathPrefix
               value: /v1
         targetPort: 8000
+      onNewRevision: Replace
+      parking: false
       proof: Manual
       releaseGroups:
       - components:
@@ -50,30 +59,49 @@ state:
         - Decode
         name: serving
       renamesGraph: Accepted
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       strategy: Parallel
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rc0ba7a97c6
   published: {}
   routed:
@@ -98,4 +126,4 @@ state:
   - Service/assist-rc0ba7a97c6
   renderer: 1
   installation: test
-seal: a4d33baae52281ea7980c4bc7394a37b1f6d538a8add22b3d5e267e674fde645
+seal: 69d0831fef2258ae0e179e86241f5cdb6ccfc8cb111c22827184140cb5189b80

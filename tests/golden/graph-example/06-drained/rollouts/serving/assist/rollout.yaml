@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-325f898ceb
+fence: 14-ac6ee810c7
 approved:
   attempt: 1
-  base: 12-b0055f4bcb
+  base: 12-96fcb100af
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -33,7 +33,14 @@ state:
         Prefill:
           replicas: 2
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         backend: Service
         canaryHeader:
@@ -54,6 +61,8 @@ state:
               type: PathPrefix
               value: /v1
         targetPort: 8000
+      onNewRevision: Replace
+      parking: false
       proof: Manual
       releaseGroups:
       - components:
@@ -62,30 +71,49 @@ state:
         - Decode
         name: serving
       renamesGraph: Accepted
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       strategy: Parallel
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
   offered: rcd8d612a14
@@ -185,4 +213,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 88252f491b13014e788a972a6036d0c628dc83e6533cafbf407cc6947aabb0d5
+seal: 12c57bfb3ee7325277b385da4dd567b916131c9a128fd6366d270540fe55fb5b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-eae9ff0a59
+fence: 22-ac07b6d2ab
 approved:
   attempt: 1
-  base: 20-4ff469d889
+  base: 20-01c57d496b
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained
@@ -28,7 +28,14 @@ state:
         Prefill:
           replicas: 2
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         backend: Service
         canaryHeader:
@@ -49,6 +56,8 @@ state:
               type: PathPrefix
               value: /v1
         targetPort: 8000
+      onNewRevision: Replace
+      parking: false
       proof: Manual
       releaseGroups:
       - components:
@@ -57,30 +66,49 @@ state:
         - Decode
         name: serving
       renamesGraph: Accepted
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       strategy: Parallel
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
   offered: rcd8d612a14
@@ -180,4 +208,4 @@ state:
   - Service/assist-rcd8d612a14
   renderer: 1
   installation: test
-seal: 70cb89255ea90d8ab6a1d3f668dc6c541c31d29377a9543e3a1702c9fa418837
+seal: 35f3b13941f34b53fbc6eefe8299abcbc5997835249d06a9917d2813a9de20dc

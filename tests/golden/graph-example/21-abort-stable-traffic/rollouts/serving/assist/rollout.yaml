@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-671ce79ee8
+fence: 17-a347037bb3
 approved:
   attempt: 2
-  base: 15-2875042cbe
+  base: 15-8b5b5a41ef
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic
@@ -28,7 +28,14 @@ state:
         Prefill:
           replicas: 2
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         backend: Service
         canaryHeader:
@@ -49,6 +56,8 @@ state:
               type: PathPrefix
               value: /v1
         targetPort: 8000
+      onNewRevision: Replace
+      parking: false
       proof: Manual
       releaseGroups:
       - components:
@@ -57,30 +66,49 @@ state:
         - Decode
         name: serving
       renamesGraph: Accepted
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       strategy: Parallel
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
   attempt: 2
@@ -218,4 +246,4 @@ state:
       - spec
       - containers
       - image
-seal: 4240b77445bf52b3dae6a153be56480c407abf56034fef051843fc8396163c37
+seal: b4519c356795dd86c9ab8110d124aaef002b826ea492c764a258adf5569d260e

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-093007305f
+fence: 19-c7c565b26e
 approved:
   attempt: 2
-  base: 17-671ce79ee8
+  base: 17-a347037bb3
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained
@@ -28,7 +28,14 @@ state:
         Prefill:
           replicas: 2
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         backend: Service
         canaryHeader:
@@ -49,6 +56,8 @@ state:
               type: PathPrefix
               value: /v1
         targetPort: 8000
+      onNewRevision: Replace
+      parking: false
       proof: Manual
       releaseGroups:
       - components:
@@ -57,30 +66,49 @@ state:
         - Decode
         name: serving
       renamesGraph: Accepted
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       strategy: Parallel
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rc0ba7a97c6
   candidate: rcd8d612a14
   attempt: 2
@@ -218,4 +246,4 @@ state:
       - spec
       - containers
       - image
-seal: b873c44415d693d25ae313ba1bf9f9fdc053a0eb63dd88f6c1eab3beb073a093
+seal: 620e4719c7371ce6fded4f7ba5de5e351492cd92c0711df2e81a7dd49e03ec87

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-5bd6426e9b
+fence: 5-374293a087
 approved:
   attempt: 0
-  base: 3-00e2851449
+  base: 3-2efeef520b
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: attach-traffic
@@ -26,7 +26,14 @@ state:
         server:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         adopt:
           key: modelserving.volcano.sh/revision
@@ -74,37 +81,62 @@ state:
               value: /v2
           timeouts:
             request: 300s
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: tenth
         replicas: 25%
         soak: 0s
         traffic:
           header: true
           weight: 10
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rf7502c6207
   published: {}
   routed:
@@ -179,4 +211,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: ae4170bd0bdec11f80d23d80391dedb3df21d40f29e7fe206e93e47335e4c5aa
+seal: 3f6b1eac8c6d82ab82fc1ff86d566ab602e02251891e865d6a5eeb90fae56acc

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-43c7eee9c7
+fence: 12-a83d4c8ddd
 approved:
   attempt: 1
-  base: 10-f4793a0296
+  base: 10-c719bfdd5b
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -27,7 +27,14 @@ state:
         server:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         adopt:
           key: modelserving.volcano.sh/revision
@@ -75,37 +82,62 @@ state:
               value: /v2
           timeouts:
             request: 300s
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: tenth
         replicas: 25%
         soak: 0s
         traffic:
           header: true
           weight: 10
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rf7502c6207
   candidate: r964c4a20c3
   offered: r964c4a20c3
@@ -204,4 +236,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 2f00ef251773ca0971a77d5335e2fa1d4c49e381a0469c13868e81cd93baf80f
+seal: 5dddef57a0fb2058c6c2c260b36bd19dfd4d1c7dea7f45ee4223c2d058515bab

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-6b55303997
+fence: 16-71ecae08e6
 approved:
   attempt: 1
-  base: 14-1516e13d6b
+  base: 14-2533502757
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -26,7 +26,14 @@ state:
         server:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         adopt:
           key: modelserving.volcano.sh/revision
@@ -74,37 +81,62 @@ state:
               value: /v2
           timeouts:
             request: 300s
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: tenth
         replicas: 25%
         soak: 0s
         traffic:
           header: true
           weight: 10
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rf7502c6207
   candidate: r964c4a20c3
   offered: r964c4a20c3
@@ -202,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c14806a621a7215bb79a03e1082ec6e4cfa9f581206585f898790b68d42dda2a
+seal: 5daa452b84cba9b62f0152fa6ecc2ffe95be2561d5203f776eb6f9278b432095

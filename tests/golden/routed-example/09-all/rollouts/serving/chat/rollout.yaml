@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-61540b6cab
+fence: 18-7221abf5b0
 approved:
   attempt: 1
-  base: 16-6b55303997
+  base: 16-71ecae08e6
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -26,7 +26,14 @@ state:
         server:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         adopt:
           key: modelserving.volcano.sh/revision
@@ -74,37 +81,62 @@ state:
               value: /v2
           timeouts:
             request: 300s
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: tenth
         replicas: 25%
         soak: 0s
         traffic:
           header: true
           weight: 10
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rf7502c6207
   candidate: r964c4a20c3
   offered: r964c4a20c3
@@ -202,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 257eee3904e4c0e4f620fb80a6a89f262d90f9c13243ee1cd64ef219774649fb
+seal: 39dfc9d611a055440e32e792378ee2c9f8c5c3d3d28d83dd6d67407274206026

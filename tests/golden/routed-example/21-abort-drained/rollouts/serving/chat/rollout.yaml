@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-368de908cf
+fence: 19-3377641917
 approved:
   attempt: 2
-  base: 17-d00831ff94
+  base: 17-e46081e10b
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
@@ -25,7 +25,14 @@ state:
         server:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
       gateway:
         adopt:
           key: modelserving.volcano.sh/revision
@@ -73,37 +80,62 @@ state:
               value: /v2
           timeouts:
             request: 300s
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: canary
         replicas: 1
         soak: 0s
         traffic:
           header: true
           weight: 0
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: tenth
         replicas: 25%
         soak: 0s
         traffic:
           header: true
           weight: 10
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: half
         replicas: 50%
         soak: 0s
         traffic:
+          header: false
           weight: 50
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: all
         replicas: 100%
         soak: 0s
         traffic:
+          header: false
           weight: 100
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rf7502c6207
   candidate: r964c4a20c3
   attempt: 2
@@ -219,4 +251,4 @@ state:
       - spec
       - containers
       - image
-seal: 9f77373a82d448f413cd2f43cd5013ddc6efb829ab5d451dbf02eafd8a599434
+seal: 4de75c941a9ed0b58bf4e46d5d25f26068e5403814a2d390fe4041938926067f

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-4b438a8fa5
+fence: 5-98f4dd782a
 approved:
   attempt: 1
-  base: 4-49d1bb5f94
+  base: 4-3d8a9135b6
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -26,24 +26,52 @@ state:
         decode:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: "1"
         replicas: 1
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 50pct
         replicas: 50%
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 100pct
         replicas: 100%
         soak: 0s
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rb35e033c1a
   candidate: r7ed98bca66
   offered: r7ed98bca66
@@ -62,4 +90,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 56e9d185f7bfdb0abbff5c555baf248d310b8fd35c81380a679f2ee73acb48b0
+seal: eef5262f5e89f6d16e4aaa81a2104c0e9778868c11ecc6cec22d9ed19b269150

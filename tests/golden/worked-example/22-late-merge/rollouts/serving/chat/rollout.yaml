@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-6675610ac3
+fence: 8-77c7998e4f
 approved: null
 state:
   format: 8
@@ -18,24 +18,52 @@ state:
         decode:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: "1"
         replicas: 1
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 50pct
         replicas: 50%
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 100pct
         replicas: 100%
         soak: 0s
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rb35e033c1a
   candidate: r7ed98bca66
   attempt: 2
@@ -52,4 +80,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7f2c2e0c01f5cb26bf5cbc64e1496bb95ea730977fbfef3d12e8b6dbcc3b927a
+seal: 475581222c86e36804c7366e3a8b87c442b076772d7ec66327c9c54ded1a276a

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-5f4d8e14ca
+fence: 7-28282ac132
 approved:
   attempt: 1
-  base: 4-49d1bb5f94
+  base: 4-3d8a9135b6
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -26,24 +26,52 @@ state:
         decode:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: "1"
         replicas: 1
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 50pct
         replicas: 50%
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 100pct
         replicas: 100%
         soak: 0s
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rb35e033c1a
   candidate: r7ed98bca66
   offered: r7ed98bca66
@@ -62,4 +90,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 32655c672ea83e862eaf79e3787f98ff8b208a9eadec8672e4c2ffa7c440c233
+seal: 4e412e4b5bc3ff56ee6f5631a2aef6fc6970e92ff2a1f508746cb8f9ef62ede0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-13e2de444f
+fence: 9-0a0e471c02
 approved:
   attempt: 2
-  base: 7-de82e3edea
+  base: 7-62fcecf1f7
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -26,24 +26,52 @@ state:
         decode:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: "1"
         replicas: 1
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 50pct
         replicas: 50%
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 100pct
         replicas: 100%
         soak: 0s
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rb35e033c1a
   candidate: r8420dd9873
   offered: r8420dd9873
@@ -63,4 +91,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 0ee87822061e14fc0ccd89c3e110269dc8880eec4f4b3f34a86d13bd73eeb70e
+seal: b0bd3d91c2b2d92d7d1ae2b725a6c2fc2f5615e3c7df22c91e340763195ab39a

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-d3fc1461c0
+fence: 7-95fcfdd839
 approved: null
 state:
   format: 8
@@ -18,24 +18,52 @@ state:
         decode:
           replicas: 1
     policy:
+      capacity:
+        downtime: false
+        keepStable: false
+        maxUnavailable: 0
+      cleanup: Merge
+      compatibility: []
       deletion: Gate
+      failureThreshold: 3
+      onNewRevision: Replace
+      parking: false
       proof: Manual
+      releaseGroups: []
+      renamesGraph: false
+      replicasFrom: Source
+      retireDelay: 0s
       revisionHistoryLimit: 10
+      rollbackWindow: 3
+      routerPolicy:
+        mode: Isolation
       soak: 0s
       steps:
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: "1"
         replicas: 1
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 50pct
         replicas: 50%
         soak: 0s
-      - gate: Merge
+      - autoSoak: false
+        checks: []
+        gate: Merge
         name: 100pct
         replicas: 100%
         soak: 0s
       suspend: false
+      timeouts:
+        drain: 10m
+        progress: 1h
+        rollback: 10m
+        settle: 10s
+      windows: []
   stable: rb35e033c1a
   candidate: r7ed98bca66
   attempt: 2
@@ -73,4 +101,4 @@ state:
       - spec
       - containers
       - image
-seal: 8c87b07d3aa7687f9b929ae7b7a712d9f7e747d7eb57881fcab4069d23a2c510
+seal: a7e570106672d20df7d216dba7fbb0fe31ee3b22b7a830258545b91f8143ef7b
