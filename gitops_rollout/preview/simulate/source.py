@@ -42,7 +42,9 @@ from gitops_rollout.workloads.values import read_count
 
 BEFORE, AFTER, THIRD = "before", "after", "third"
 SIMULATED_KINDS = {kind.kind: kind for kind in (*KINDS.values(), DEPLOYMENT)}
-_PIPELINE = Pipeline("simulated", SourceSettings("source"), OutputSettings("output"))
+_PIPELINE = Pipeline(
+    name="simulated", source=SourceSettings(url="source"), output=OutputSettings(url="output")
+)
 _NO_OTHER_OBJECTS = replace(unreachable_source("", SIMULATED_KINDS), warnings=(), partly_unreadable=False)
 
 

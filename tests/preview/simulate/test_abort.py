@@ -1,6 +1,6 @@
 """An abort is safe at every moment of a rollout, also while capacity or traffic does not sync."""
 
-from dataclasses import replace
+from copy import replace
 from datetime import timedelta
 from functools import cache
 

@@ -1,6 +1,6 @@
 """The simulator runs the service's own `decide`, so the safety rules around the planner meet its faults."""
 
-from dataclasses import replace
+from copy import replace
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,7 @@
 """Rollouts in which features meet cause no outage that they could avoid."""
 
 import json
-from dataclasses import fields, replace
+from dataclasses import replace
 from datetime import timedelta
 from itertools import groupby, pairwise
 from random import Random
@@ -10,8 +10,9 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
+from gitops_rollout.api.base_model import writable_fields
 from gitops_rollout.api.hold import Hold, HoldKind
-from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, StepFields, Timeouts
+from gitops_rollout.api.policy.policy import DOCUMENT_FIELDS, Step, Timeouts
 from gitops_rollout.api.policy.strategy import Capacity
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.preview.simulate.cluster.scheduler import ForeignPod, GpuPool
@@ -535,15 +536,15 @@ def test_the_meter_counts_a_downtime_as_one_load():
 def test_every_policy_field_is_drawn_or_listed_with_a_reason():
     policies = [draw_policy(Random(seed), kind, 20) for seed in range(200) for kind in ("serving", "graph")]
     drawn = {name for policy in policies for name in policy}
-    assert {field.name for field in DOCUMENT_FIELDS.values()} - drawn == NOT_DRAWN.keys()
+    assert {field.key for field in DOCUMENT_FIELDS.values()} - drawn == NOT_DRAWN.keys()
 
     def count_keys(values):
         return len({name for value in values for name in value})
 
     steps = [step for policy in policies for step in policy.get("steps", ())]
-    assert count_keys(steps) == len(fields(StepFields))
-    assert count_keys(policy.get("capacity", ()) for policy in policies) == len(fields(Capacity))
-    timeouts = [field for field in fields(Timeouts) if field.compare]
+    assert count_keys(steps) == len(writable_fields(Step))
+    assert count_keys(policy.get("capacity", ()) for policy in policies) == len(writable_fields(Capacity))
+    timeouts = writable_fields(Timeouts)
     assert count_keys(policy.get("timeouts", ()) for policy in policies) == len(timeouts)
 
 

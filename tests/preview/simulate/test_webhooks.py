@@ -1,6 +1,6 @@
 """Every object that a rollout derives passes the webhook that accepted the source."""
 
-from dataclasses import replace
+from copy import replace
 
 import pytest
 from hypothesis import assume, given
@@ -131,7 +131,7 @@ def merge_gates(stage, count=30):
 @pytest.mark.parametrize("surge", [None, Amount(1)])
 @pytest.mark.parametrize("aborts", [False, True])
 def test_graph_keeps_min_available_and_its_endpoint_picker(surge, aborts):
-    stage = AdmittedStage(picker_graph("e:1"), replace(graphs.policy(), capacity=Capacity(surge)))
+    stage = AdmittedStage(picker_graph("e:1"), replace(graphs.policy(), capacity=Capacity(max_surge=surge)))
     merge_gates(stage.settle()).source(picker_graph("e:2")).settle().merge()
     assert stage.sizes["e:2"] == {"Frontend": 1, "Decode": 3, "Epp": 1}
     merge_gates(stage, 4).source(picker_graph("e:2", decode=4)).settle()

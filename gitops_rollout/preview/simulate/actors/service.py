@@ -44,7 +44,9 @@ from gitops_rollout.source.parsed_source import unreachable_source
 ROOT = "rollouts"
 POLL_INTERVAL = timedelta(minutes=2)
 """The interval at which the service polls the cluster."""
-PIPELINE = Pipeline("simulated", SourceSettings("source"), OutputSettings("output", root=ROOT))
+PIPELINE = Pipeline(
+    name="simulated", source=SourceSettings(url="source"), output=OutputSettings(url="output", root=ROOT)
+)
 _UNREADABLE_SOURCE = SourceState(
     "unreadable",
     "",

@@ -1,6 +1,6 @@
 """Deliberate bugs in the published objects and their sizes, each with the invariants that must catch it."""
 
-from dataclasses import replace
+from copy import replace
 from types import SimpleNamespace
 
 import yaml
