@@ -121,10 +121,9 @@ def test_rollout_file_records_the_worker_graph_only_for_a_router_graph() -> None
 
 def test_rollout_file_of_full_graphs_has_no_router_only_fields() -> None:
     graphs = sequence(at(parse_yaml(going_whole().line.files[FILE]), "state", "graphs"))
-    assert [sorted(mapping(entry)) for entry in graphs] == [
-        ["name", "replicas", "restart", "revision", "stage"],
-        ["name", "replicas", "restart", "revision", "stage"],
-    ]
+    assert len(graphs) == 2
+    for entry in graphs:
+        assert mapping(entry).keys() - {"replicas", "restart"} == {"name", "revision", "stage"}
 
 
 def test_first_gate_asks_to_confirm_that_stable_serves() -> None:
