@@ -107,7 +107,7 @@ class Users:
         return self._corrupt_numbers("traffic/httproute.yaml", b"weight: ", "edits the route's weights")
 
     def _edit_rollout_file(self, _rng: Random) -> str:
-        return self._corrupt_numbers(NAME, b"  attempt: ", "edits the rollout file")
+        return self._corrupt_numbers(NAME, b"revisionHistoryLimit: ", "edits the rollout file")
 
     def _corrupt_numbers(self, file: str, marker: bytes, description: str) -> str:
         """Insert the digit 1 after every occurrence of `marker` in a file."""
