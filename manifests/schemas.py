@@ -15,7 +15,7 @@ KINDS = Path(__file__).resolve().parents[1] / "gitops_rollout/workloads"
 
 SOURCES = {
     "modelserving/crd-v1alpha1.json": (
-        ("kthena", "crds", "pr1643.workload.serving.volcano.sh_modelservings.yaml"),
+        ("..", "releases", "kthena-v1.1.0", "workload.serving.volcano.sh_modelservings.yaml"),
         "v1alpha1",
     ),
     "dynamograph/crd-v1alpha1.json": (
@@ -34,16 +34,6 @@ def spec_of(definition: dict[str, Any], version: str) -> dict[str, Any]:
     """Return the schema of `spec` in one version of a CRD."""
     served = next(entry for entry in definition["spec"]["versions"] if entry["name"] == version)
     return dict(served["schema"]["openAPIV3Schema"]["properties"]["spec"])
-
-
-def with_surge(spec: dict[str, Any]) -> dict[str, Any]:
-    """Add `maxSurge`, which later Kthena CRDs have, with the type of `partition`."""
-    fields = spec["properties"]
-    rolling = fields["rolloutStrategy"]["properties"]["rollingUpdateConfiguration"]["properties"]
-    role = fields["template"]["properties"]["roles"]["items"]["properties"]
-    for owner in (rolling, role):
-        owner["maxSurge"] = owner["partition"]
-    return spec
 
 
 def _struct(required: tuple[str, ...] = (), **fields: dict[str, Any]) -> dict[str, Any]:
@@ -102,9 +92,7 @@ def render_schema(data: Path, name: str) -> str:
     path, version = SOURCES[name]
     definition = yaml.load(data.joinpath(*path).read_bytes(), yaml.CSafeLoader)
     spec = spec_of(definition, version)
-    return compact_schema(
-        with_surge(spec) if name.startswith("modelserving") else with_dynamo_1_7(spec, definition)
-    )
+    return compact_schema(spec if name.startswith("modelserving") else with_dynamo_1_7(spec, definition))
 
 
 if __name__ == "__main__":

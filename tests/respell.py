@@ -50,7 +50,7 @@ _ADDED: dict[str, Json] = {
     "annotations": {"argocd.argoproj.io/tracking-id": "app:chat", "gitops-rollout.io/seq": "3"},
     "labels": {},
 }
-_OWNED_ENV = st.sampled_from(("GROUP_SIZE", "ENTRY_ADDRESS", "WORKER_INDEX"))
+_OWNED_ENV = st.sampled_from(("GROUP_SIZE", "WORKER_INDEX"))
 
 
 @st.composite

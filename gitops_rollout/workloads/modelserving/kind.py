@@ -32,6 +32,7 @@ from gitops_rollout.workloads.guarantees import ControllerGuarantees, Controller
 from gitops_rollout.workloads.modelserving import guarantees, schema
 from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS, KthenaBehavior
 from gitops_rollout.workloads.modelserving.guarantees import advise_on_role_updates
+from gitops_rollout.workloads.modelserving.manifest import ServingManifest
 from gitops_rollout.workloads.modelserving.observation import pod_labels
 from gitops_rollout.workloads.modelserving.observation.growth import RoleRecord
 from gitops_rollout.workloads.modelserving.observation.metrics import list_serving_exporters
@@ -55,6 +56,7 @@ from gitops_rollout.workloads.modelserving.validation import (
     policy_rules,
 )
 from gitops_rollout.workloads.modelserving.validation.own_labels import written_groups
+from gitops_rollout.workloads.modelserving.validation.plugins import check_plugin_chain
 from gitops_rollout.workloads.modelserving.validation.policy_rules import check_parallel_policy
 from gitops_rollout.workloads.observation.endpoint import Endpoint
 from gitops_rollout.workloads.observation.observer import WorkloadObserver
@@ -92,6 +94,18 @@ class ModelServingKind(Kind):
     @property
     def _rules(self) -> UpstreamRules:
         return self.upstream.for_version(self.controller.version)
+
+    @property
+    def _rules_in_doubt(self) -> UpstreamRules:
+        """Return the rules of the newest version if the version is a guess, since that one may be running."""
+        return self.upstream.for_version(NEWEST_KTHENA) if self.version_assumed else self._rules
+
+    @property
+    def _owns_entry_address(self) -> bool:
+        return self.controller.entry_address_built_in and not self.version_assumed
+
+    def _compared(self, text: Object) -> Object:
+        return canonical_form.without_entry_address(text) if self._owns_entry_address else text
 
     def under(self, strategy: Strategy | None) -> Kind:
         kind_class = ParallelServingKind if is_parallel(strategy) else ModelServingKind
@@ -156,7 +170,10 @@ class ModelServingKind(Kind):
         checked = kthena_version.check_partition_support(
             checked, value, self.controller, assumed=self.version_assumed
         )
-        return kthena_version.add_version_warnings(checked, value, self.controller)
+        checked = self._rules_in_doubt.amend(checked, check_plugin_chain(ServingManifest(value)))
+        return kthena_version.add_version_warnings(
+            checked, value, self.controller, owns_entry_address=self._owns_entry_address
+        )
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
         return self._rules.resolve(self._update_problems(text, controls, new)).errors
@@ -179,13 +196,13 @@ class ModelServingKind(Kind):
                 yield from kthena_version.check_coordinated_route(spec, policy)
 
     def canonical(self, text: Object) -> Json:
-        return canonical_form.revision_form(text)
+        return canonical_form.revision_form(self._compared(text))
 
     def keep_spelling(self, known: Sequence[Object], new: Object) -> Object:
         return keep_previous_chart_labels(known, new)
 
     def components(self, text: Object) -> Mapping[str, Json]:
-        return canonical_form.projections(text)
+        return canonical_form.projections(self._compared(text))
 
     def endpoint(self, text: Object, name: str, component: str) -> Endpoint | None:
         return pod_labels.role_endpoint(text, name, component)
@@ -327,6 +344,7 @@ class ModelServingKind(Kind):
 
     def impact(self, old: Spec, new: Spec) -> Impact:
         new, rejections = self._rules.resolve_update(new, self._update_problems(old.text, old.controls, new))
+        old, new = (replace(side, text=self._compared(side.text)) for side in (old, new))
         return impact.compute_impact(old, new, self.controller, rejections)
 
     def asks_for_image_updates(self, controls: Object) -> bool:
@@ -367,7 +385,7 @@ class ParallelServingKind(ModelServingKind):
     def impact(self, old: Spec, new: Spec) -> Impact:
         found = ModelServingKind.impact(self, old, new)
         warnings = [warning for warning in found.warnings if warning.code != _ROLL_TOGETHER]
-        changed = restarts.changed_roles(old.text, new.text)
+        changed = restarts.changed_roles(self._compared(old.text), self._compared(new.text))
         reloaded = [
             f"{role.name} ({plural(role.pods, 'pod')}, {plural(role.gpus, 'GPU')})"
             for role in self.footprint(new, Verdict.RESTART)

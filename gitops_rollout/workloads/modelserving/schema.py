@@ -8,7 +8,6 @@ Controls are the fields that can change without creating a revision. They are li
 other field, known or not, is part of the revision. A new field therefore cannot restart pods without a gate.
 """
 
-from dataclasses import replace
 from functools import cache
 
 from gitops_rollout.api.semantics.crd_schema import Schema, read_schema
@@ -80,7 +79,9 @@ _STRUCTS: Table = {
     "kthena.Eviction": {
         "protectionLevel": "s",
         "minAvailable": _INT_OR_PERCENT,
+        "maxUnavailable": _INT_OR_PERCENT,
         "roleMinAvailable": ["map", "ios"],
+        "roleMaxUnavailable": ["map", "ios"],
     },
     "kthena.Coordination": {
         "roles": ["[]", "s"],
@@ -110,15 +111,8 @@ def type_table() -> Table:
 
 @cache
 def crd_schema() -> Schema:
-    """Load the CRD's schema of `spec`, with its defaults and constraints.
-
-    The first file is generated from a CRD older than v1.1. The second is written by hand from v1.1's Go
-    types, and has the fields that it adds to `rolloutStrategy`.
-    """
-    spec = read_schema(__package__, "crd-v1alpha1.json")
-    added, strategy = read_schema(__package__, "v1.1-strategy.json"), spec.fields["rolloutStrategy"]
-    strategy = replace(strategy, fields={**strategy.fields, **added.fields})
-    return replace(spec, fields={**spec.fields, "rolloutStrategy": strategy})
+    """Load the schema of `spec` in the CRD of Kthena v1.1, with its defaults and constraints."""
+    return read_schema(__package__, "crd-v1alpha1.json")
 
 
 # Controls: fields that are published but create no revision.
@@ -146,11 +140,11 @@ EMPTY_SCHEDULER = "default-scheduler"
 
 ROLE_ROLLING_UPDATE = "RoleRollingUpdate"
 ROLE_BUDGETS = ("roleMinAvailable", "roleMaxUnavailable")
-"""The eviction budgets by role. The second is newer than v1.1."""
+"""The eviction budgets by role."""
 HEADLESS_SERVICE = "headless-service"
 
 ENTRY_ADDRESS = "ENTRY_ADDRESS"
-OWNED_ENV = ("GROUP_SIZE", ENTRY_ADDRESS, "WORKER_INDEX")
-"""Variables that Kthena sets itself; entries of these names are dropped from every container."""
+OWNED_ENV = ("GROUP_SIZE", "WORKER_INDEX")
+"""The variables that Kthena overwrites in every container."""
 
 TEMPLATE_FIELDS = ("entryTemplate", "workerTemplate")

@@ -6,7 +6,7 @@ The hash of the whole object is salted with the collision count; that of a role 
 
 from collections.abc import Mapping
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.workloads.modelserving.revision.canonical_form import (
     applicable_plugins,
     effective_template,
@@ -19,6 +19,8 @@ from gitops_rollout.workloads.modelserving.revision.canonical_form import (
 from gitops_rollout.workloads.modelserving.schema import (
     DEFAULT_PLUGIN_TYPE,
     DEFAULT_TARGET,
+    ENTRY_ADDRESS,
+    OWNED_ENV,
     PLUGIN,
     ROLE,
     TEMPLATE_FIELDS,
@@ -84,7 +86,9 @@ def _role(role: Object, scheduler: str) -> Json:
 
 
 def _template(template: Json, scheduler: str) -> Object:
-    effective = effective_template(template, scheduler)
+    # These vectors are from a build that overwrote ENTRY_ADDRESS in every pod.
+    cleaned = effective_template(template, (*OWNED_ENV, ENTRY_ADDRESS))
+    effective = with_at(cleaned, ("spec", "schedulerName"), scheduler)
     metadata = mapping(effective.get("metadata"))
     return {**effective, "metadata": metadata if any(metadata.values()) else None}
 

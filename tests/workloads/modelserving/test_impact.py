@@ -168,7 +168,7 @@ GANG: Object = {"roles": [role()], "gangPolicy": {"minRoleReplicas": {"decode": 
         (serving(template=GANG), serving(), "spec.template.gangPolicy", "IMMUTABLE"),
         (
             serving(template=GANG),
-            serving(template={**GANG, "gangPolicy": {}}),
+            serving(template={**GANG, "gangPolicy": {"minRoleReplicas": {"decode": 0}}}),
             "spec.template.gangPolicy.minRoleReplicas",
             "IMMUTABLE",
         ),

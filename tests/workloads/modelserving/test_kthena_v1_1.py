@@ -195,6 +195,80 @@ def test_workers_need_the_headless_service_plugin_from_v1_1_and_not_before():
     ]
 
 
+def addressed(address, workers=1, **spec):
+    worker = pod(env=[{"name": "ENTRY_ADDRESS", "value": address}])
+    return serving(role(workerReplicas=workers, workerTemplate=worker), **spec)
+
+
+@pytest.mark.parametrize(
+    ("checker", "spec", "counts"),
+    [
+        (V1_1, {}, True),
+        (V1_1, {"plugins": HEADLESS}, False),
+        (KindChecker(ModelServingKind()), {}, True),
+        (KindChecker(ModelServingKind(CONTROLLERS[Kthena.V1_0], version_assumed=False)), {}, False),
+    ],
+    ids=["v1.1", "v1.1 with the plugin", "unknown", "v1.0"],
+)
+def test_entry_address_is_a_change_unless_kthena_is_known_to_overwrite_it(checker, spec, counts):
+    old, new = addressed("a", **spec), addressed("b", **spec)
+    impact = checker.update(old, new)
+    assert impact.verdict is (Verdict.RESTART if counts else Verdict.NO_CHANGE)
+    assert bool(impact.changes) is counts
+    forms = [checker.kind.canonical(checker.accepted(side).text) for side in (old, new)]
+    assert (forms[0] != forms[1]) is counts
+    assert [code for _, code in warnings(new, checker)].count("NO_EFFECT") == (not counts)
+
+
+def test_an_unused_worker_template_makes_the_plugin_rewrite_the_entry_pod():
+    idle, other = (role(workerTemplate=pod(image)) for image in ("worker:1", "worker:2"))
+    added = V1_1.update(serving(plugins=HEADLESS), serving(idle, plugins=HEADLESS))
+    assert added.verdict is Verdict.RESTART
+    assert [(change.path, change.note) for change in added.changes] == [("decode/worker", "")]
+    assert V1_1.update(serving(), serving(idle)).verdict is Verdict.NO_CHANGE
+    edited = V1_1.update(serving(idle, plugins=HEADLESS), serving(other, plugins=HEADLESS))
+    assert edited.verdict is Verdict.NO_CHANGE
+
+
+@pytest.mark.parametrize(
+    ("plugins", "expected"),
+    [
+        (HEADLESS * 2, ("spec.plugins[1].name", "DUPLICATE_NAME")),
+        ([{**HEADLESS[0], "scope": {"target": "Entry"}}], ("spec.plugins[0].scope.target", "ENUM")),
+        ([{**HEADLESS[0], "scope": {"target": "Worker"}}], ("spec.plugins[0].scope.target", "ENUM")),
+    ],
+)
+def test_plugins_for_which_kthena_creates_no_pod_are_refused(plugins, expected):
+    assert errors(serving(plugins=plugins)) == [expected]
+    assert errors(serving(plugins=plugins), KindChecker(ModelServingKind())) == [expected]
+
+
+def test_an_eviction_budget_may_be_a_maximum():
+    assert errors(evicting(maxUnavailable=9)) == []
+    assert errors(evicting(protectionLevel="Role", roleMaxUnavailable={"decode": "50%"})) == []
+
+
+def test_pod_fields_of_v1_1_are_refused_before_it():
+    template = pod()
+    certificate = {"signerName": "a/b", "keyType": "ED25519", "userAnnotations": {"a/b": "c"}}
+    template["spec"] |= {
+        "workloadRef": {"name": "chat", "podGroup": "all"},
+        "volumes": [{"name": "keys", "projected": {"sources": [{"podCertificate": certificate}]}}],
+    }
+    value = serving(role(entry=template))
+    assert errors(value) == []
+    assert [code for _, code in errors(value, under(Kthena.V1_0))] == ["UNKNOWN_FIELD"] * 2
+
+
+def test_gang_minimums_may_be_removed_but_not_changed():
+    def gang(**policy):
+        return serving(template={"roles": [role(replicas=2)], "gangPolicy": policy})
+
+    old = gang(minRoleReplicas={"decode": 1})
+    assert V1_1.update(old, gang()).verdict is Verdict.CONTROL_ONLY
+    assert V1_1.update(old, gang(minRoleReplicas={"decode": 2})).verdict is Verdict.REJECT
+
+
 UNCOORDINATED = serving(role("prefill", replicas=2), role("decode", replicas=8), rolloutStrategy=BY_ROLE)
 
 

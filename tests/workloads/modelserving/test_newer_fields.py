@@ -1,4 +1,4 @@
-"""The fields that Kthena has added since v1.1, in a cluster whose CRD has them."""
+"""Eviction budgets, and a field that Kthena has added since v1.1, in a cluster whose CRD has it."""
 
 import pytest
 
@@ -13,7 +13,7 @@ from tests.workloads.modelserving.manifests import role, serving
 
 BOOTSTRAP = "bootstrapAccelerateStrategy"
 EVICTION = "spec.rolloutStrategy.evictionStrategy"
-FIELDS = (f"spec.{BOOTSTRAP}", f"{EVICTION}.maxUnavailable", f"{EVICTION}.roleMaxUnavailable")
+FIELDS = (f"spec.{BOOTSTRAP}",)
 KIND = ModelServingKind(CONTROLLERS[Kthena.V1_1], known_fields=FIELDS)
 CHECKER = KindChecker(KIND)
 ROLES = (role("prefill"), role("decode"))
@@ -44,6 +44,10 @@ def test_a_newer_field_is_published_without_a_restart(value):
     published = publish(serving(*ROLES), value)
     assert published.get(BOOTSTRAP) == value["spec"].get(BOOTSTRAP)
     assert published.get("rolloutStrategy") == value["spec"].get("rolloutStrategy")
+
+
+def test_a_field_that_v1_1_lacks_must_be_declared():
+    value = serving(*ROLES, **{BOOTSTRAP: BOTH})
     refused = KindChecker(ModelServingKind(CONTROLLERS[Kthena.V1_1])).refused(value)
     assert [code for _, code in refused] == ["UNKNOWN_FIELD"]
 

@@ -3,13 +3,13 @@
 The source text is the manifest without replicas and other controls. It keeps the user's order, spelling and
 omissions, and is what gets recorded. Parameters named `source` hold such a text.
 
-The canonical form decides whether two texts are the same revision. It follows Kthena's proposal for semantic
-revisions and has one "projection" per role, sorted by name: the normalised role with its effective scheduler
-and the plugins that apply to its pods. Pod API defaults are not filled in, because plugins see the pod before
-the API server does.
+The canonical form decides whether two texts are the same revision. It follows the comparison in Kthena v1.1,
+and has one "projection" per role, sorted by name: the normalised role with its effective scheduler and the
+plugins that apply to its pods. Pod API defaults are not filled in, because plugins see the pod before the API
+server does.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text, with_at
 from gitops_rollout.api.semantics.canonical import canonicalize
@@ -23,12 +23,15 @@ from gitops_rollout.workloads.modelserving.schema import (
     DEFAULT_SCHEDULER,
     DEFAULT_TARGET,
     EMPTY_SCHEDULER,
+    ENTRY_ADDRESS,
+    HEADLESS_SERVICE,
     OWNED_ENV,
     PLUGIN,
     ROLE,
     ROLE_CONTROLS,
     SPEC_CONTROLS,
     TEMPLATE_CONTROLS,
+    TEMPLATE_FIELDS,
     UNKNOWN,
     crd_schema,
     type_table,
@@ -116,36 +119,64 @@ def projections(source: Object) -> Mapping[str, Json]:
         form: Object = {
             "schedulerName": scheduler,
             "plugins": list(applicable_plugins(plugins, role)),
-            "role": canonicalize(effective_role(role, scheduler), ROLE, type_table()).form,
+            "role": canonicalize(_effective_role(source, role), ROLE, type_table()).form,
         }
         forms[role_name(role)] = {**form, "unknown": unknown} if unknown else form
     return forms
 
 
-def effective_role(role: Object, scheduler: str) -> Object:
-    """Return a role without its controls, and without its worker template if it has no workers."""
+def _effective_role(source: Object, role: Object) -> Object:
+    """Return a role without its controls, and without the content of a worker template that no pod uses."""
+    scheduler, owned = scheduler_of(source), owned_variables(source, role)
     effective = without(role, (*ROLE_CONTROLS, "workerTemplate"))
-    effective["entryTemplate"] = effective_template(role.get("entryTemplate"), scheduler)
-    if worker_count(role) > 0:
-        effective["workerTemplate"] = effective_template(role.get("workerTemplate"), scheduler)
+    for field in TEMPLATE_FIELDS if worker_count(role) > 0 else TEMPLATE_FIELDS[:1]:
+        template = effective_template(role.get(field), owned)
+        effective[field] = with_at(template, ("spec", "schedulerName"), scheduler)
+    if gets_entry_address(source, role):
+        effective.setdefault("workerTemplate", {})
     return effective
 
 
-def effective_template(template: Json, scheduler: str) -> Object:
-    """Apply Kthena's overrides to a pod template: set the scheduler and drop the variables it owns."""
-    written = mapping(template)
-    spec = {**mapping(written.get("spec")), "schedulerName": scheduler}
+def gets_entry_address(source: Object, role: Object) -> bool:
+    """Return whether the plugin `headless-service` rewrites a role's pods. An unused template suffices."""
+    return role.get("workerTemplate") is not None and any(
+        at(plugin, "name") == HEADLESS_SERVICE for plugin in applicable_plugins(plugins_of(source), role)
+    )
+
+
+def owned_variables(source: Object, role: Object) -> tuple[str, ...]:
+    """Return the variables that Kthena v1.1 overwrites in a role's containers."""
+    return (*OWNED_ENV, ENTRY_ADDRESS) if gets_entry_address(source, role) else OWNED_ENV
+
+
+def effective_template(template: Json, owned: Collection[str]) -> Object:
+    """Return a pod template without the values that Kthena overwrites: the scheduler, and its variables."""
+    cleaned = _without_variables(mapping(template), owned)
+    return {**cleaned, "spec": without(mapping(cleaned["spec"]), ("schedulerName",))}
+
+
+@memoize_by_value
+def without_entry_address(source: Object) -> Object:
+    """Return a text as Kthena reads it before v1.1, when it overwrites ENTRY_ADDRESS in every pod."""
+
+    def clean(role: Object) -> Object:
+        present = (field for field in TEMPLATE_FIELDS if role.get(field))
+        return role | {field: _without_variables(mapping(role[field]), (ENTRY_ADDRESS,)) for field in present}
+
+    return with_roles(source, map(clean, roles_of(source)))
+
+
+def _without_variables(template: Object, names: Collection[str]) -> Object:
+    def clean(container: Json) -> Json:
+        if not isinstance(container, dict) or not isinstance(env := container.get("env"), list):
+            return container
+        return {**container, "env": [entry for entry in env if text(at(entry, "name")) not in names]}
+
+    spec = dict(mapping(template.get("spec")))
     for field in ("containers", "initContainers"):
         if isinstance(spec.get(field), list):
-            spec[field] = [_without_owned_env(container) for container in sequence(spec[field])]
-    return {**written, "spec": spec}
-
-
-def _without_owned_env(container: Json) -> Json:
-    if not isinstance(container, dict) or not isinstance(container.get("env"), list):
-        return container
-    env = sequence(container["env"])
-    return {**container, "env": [entry for entry in env if mapping(entry).get("name") not in OWNED_ENV]}
+            spec[field] = [*map(clean, sequence(spec[field]))]
+    return {**template, "spec": spec}
 
 
 def applicable_plugins(plugins: list[Object], role: Object) -> Iterator[Json]:

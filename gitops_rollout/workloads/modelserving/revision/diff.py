@@ -17,6 +17,8 @@ from gitops_rollout.workloads.changes.diff import SpecChanges, diff_by_path, dif
 from gitops_rollout.workloads.modelserving.revision.canonical_form import (
     applicable_plugins,
     effective_template,
+    gets_entry_address,
+    owned_variables,
     plugin_form,
     plugins_of,
     role_name,
@@ -41,6 +43,7 @@ from gitops_rollout.workloads.values import without
 PARTITION_PATH = "rolloutStrategy/rollingUpdateConfiguration/partition"
 
 _INACTIVE = "inactive"
+_WORKER = "workerTemplate"
 _UNKNOWN_FIELD_LEVELS = (("spec", ""), ("template", "template"))
 """The levels outside the roles at which unknown fields can occur, each with its path prefix."""
 
@@ -57,8 +60,16 @@ def diff_model_servings(old: Spec, new: Spec) -> SpecChanges:
     before, after = roles_by_name(old.text), roles_by_name(new.text)
     for name in merged_keys(before, after):
         if name in before and name in after:
-            revision += _diff_role(name, before[name], after[name])
-            inactive += _diff_unused_worker_template(name, before[name], after[name])
+            sides = (old.text, before[name]), (new.text, after[name])
+            old_role, new_role = (_with_effective_templates(*side) for side in sides)
+            workers = _diff_template(f"{name}/worker", *(role.get(_WORKER) for role in (old_role, new_role)))
+            has_workers = worker_count(old_role) > 0 or worker_count(new_role) > 0
+            toggles_plugin = (_WORKER in old_role) != (_WORKER in new_role) and any(
+                gets_entry_address(*side) for side in sides
+            )
+            is_active = has_workers or toggles_plugin
+            revision += _diff_role(name, old_role, new_role, workers if is_active else [])
+            inactive += [] if is_active else [replace(change, note=_INACTIVE) for change in workers]
         else:
             revision.append(FieldChange(name, before.get(name), after.get(name)))
     old_unknown, new_unknown = unknown_spec_fields(old.text), unknown_spec_fields(new.text)
@@ -77,13 +88,20 @@ def _diff_spec_fields(old: Object, new: Object) -> Iterator[FieldChange]:
         yield FieldChange("rolloutStrategy/roleCoordination", before, after)
 
 
-def _diff_role(name: str, old: Object, new: Object) -> list[FieldChange]:
+def _with_effective_templates(source: Object, role: Object) -> Object:
+    owned = owned_variables(source, role)
+    present = (field for field in TEMPLATE_FIELDS if role.get(field) is not None)
+    return without(role, TEMPLATE_FIELDS) | {
+        field: effective_template(role[field], owned) for field in present
+    }
+
+
+def _diff_role(name: str, old: Object, new: Object, workers: list[FieldChange]) -> list[FieldChange]:
     before, after = worker_count(old), worker_count(new)
     differences = _diff_template(name, old.get("entryTemplate"), new.get("entryTemplate"))
     if before != after:
         differences.append(FieldChange(f"{name}/workerReplicas", before, after))
-    if before > 0 or after > 0:
-        differences += _diff_template(f"{name}/worker", old.get("workerTemplate"), new.get("workerTemplate"))
+    differences += workers
     known = ("name", "workerReplicas", *TEMPLATE_FIELDS, *ROLE_CONTROLS)
     return differences + diff_leaves(_unknown_fields(old, known), _unknown_fields(new, known), name)
 
@@ -91,8 +109,7 @@ def _diff_role(name: str, old: Object, new: Object) -> list[FieldChange]:
 def _diff_template(path: str, old: Json, new: Json) -> list[FieldChange]:
     if old is None or new is None:
         return [] if old is new else [FieldChange(path, old, new)]
-    # Both sides get the same empty scheduler, because `_diff_spec_fields` reports that change once.
-    before, after = effective_template(old, ""), effective_template(new, "")
+    before, after = mapping(old), mapping(new)
     differences = [
         *find_changes(
             before.get("metadata"), after.get("metadata"), METADATA, type_table(), f"{path}/metadata"
@@ -106,13 +123,6 @@ def _diff_template(path: str, old: Json, new: Json) -> list[FieldChange]:
 def _unknown_fields(value: Object, known: tuple[str, ...]) -> Json:
     """Return the canonical form of the fields that are not in `known`."""
     return canonicalize(without(value, known), UNKNOWN, type_table()).form
-
-
-def _diff_unused_worker_template(name: str, old: Object, new: Object) -> list[FieldChange]:
-    if worker_count(old) > 0 or worker_count(new) > 0:
-        return []
-    differences = _diff_template(f"{name}/worker", old.get("workerTemplate"), new.get("workerTemplate"))
-    return [replace(change, note=_INACTIVE) for change in differences]
 
 
 def _plugins_by_role(source_text: Object) -> list[tuple[str, bytes]]:

@@ -79,6 +79,7 @@ def plan_image_update(old_text: Object, new: Spec, controller: KthenaBehavior) -
     before, after = roles_by_name(old_text), roles_by_name(new.text)
     patched = {name: _with_images_of(before[name], role) for name, role in after.items() if name in before}
     beyond_images = changed_roles(with_roles(old_text, patched.values()), new.text) if changed else ()
+    changed &= after.keys()  # a removed role has no pods to keep
     moving = changed if rolls_by_role(new.controls) or not changed else changed | after.keys()
     obstacles = {
         name: f"more than the images of regular containers changes in {name}"

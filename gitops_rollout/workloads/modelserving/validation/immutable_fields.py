@@ -14,7 +14,7 @@ Error codes:
 from collections.abc import Iterator
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.modelserving.manifest import ROLES_PATH
@@ -72,8 +72,9 @@ def _check_gang_policy(old_controls: Object, new: Spec) -> Iterator[Problem]:
             _GANG_POLICY_PATH, "IMMUTABLE", "immutable: a gang policy cannot be removed once it is set"
         )
         return
-    minimums = mapping(mapping(before).get("minRoleReplicas"))
-    if minimums and minimums != mapping(mapping(after).get("minRoleReplicas")):
+    # The CRD compares the minimums only if both sides have them.
+    old, new_minimums = (at(side, "minRoleReplicas") for side in (before, after))
+    if old and new_minimums and old != new_minimums:
         message = "immutable: create a new object under another name to change it"
         yield problem(f"{_GANG_POLICY_PATH}.minRoleReplicas", "IMMUTABLE", message)
 

@@ -22,7 +22,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.paths import strip_indices
@@ -40,8 +40,9 @@ from gitops_rollout.workloads.modelserving.revision.update_method import (
     asks_for_in_place,
     why_always_recreated,
 )
-from gitops_rollout.workloads.modelserving.schema import DEFAULT_MAX_UNAVAILABLE
+from gitops_rollout.workloads.modelserving.schema import DEFAULT_MAX_UNAVAILABLE, ENTRY_ADDRESS
 from gitops_rollout.workloads.modelserving.validation.plugins import warn_of_plugins
+from gitops_rollout.workloads.modelserving.validation.pods import warn_overwritten_env
 from gitops_rollout.workloads.modelserving.validation.spec_settings import (
     ONLY_BY_ROLE,
     ROLLING_CONFIG_PATH,
@@ -129,12 +130,18 @@ def check_coordinated_route(spec: Spec, policy: Policy) -> Iterator[Problem]:
         yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)
 
 
-def add_version_warnings(result: CheckResult, document: Object, controller: KthenaBehavior) -> CheckResult:
+def add_version_warnings(
+    result: CheckResult, document: Object, controller: KthenaBehavior, *, owns_entry_address: bool
+) -> CheckResult:
     """Add warnings to `result` for settings that this Kthena version accepts but does not act on."""
     if result.spec is None:
         return result
     manifest = ServingManifest(document)
-    found = (*warn_of_plugins(manifest, controller), *_warn_of_ignored(manifest, result.spec, controller))
+    found = (
+        *warn_of_plugins(manifest, controller),
+        *_warn_of_ignored(manifest, result.spec, controller),
+        *(warn_overwritten_env(manifest, (ENTRY_ADDRESS,)) if owns_entry_address else ()),
+    )
     warnings = (*result.warnings, *drop_already_reported(found, result.warnings))
     return replace(result, spec=replace(result.spec, warnings=warnings), warnings=warnings)
 
@@ -158,12 +165,13 @@ def _warn_of_ignored(manifest: ServingManifest, spec: Spec, controller: KthenaBe
 
 _HISTORY, _SURGE, _ROLE_LIMIT = "revisionHistoryLimit", "maxSurge", "roles[].maxUnavailable"
 _DEADLINE = "progressDeadlineSeconds"
+_WORKLOAD_REF, _USER_ANNOTATIONS = "workloadRef", "podCertificate.userAnnotations"
 _STRATEGY_FIELDS = ("updateMethod", _DEADLINE, "evictionStrategy", "roleCoordination")
 _VERSIONS_WITH_FIELD: Mapping[str, Sequence[Kthena]] = {
     _SURGE: (Kthena.V1_1, Kthena.MAIN, Kthena.PROPOSAL),
     _HISTORY: (Kthena.V1_1, Kthena.PROPOSAL),
     _ROLE_LIMIT: [version for version, controller in CONTROLLERS.items() if controller.role_limits],
-    **dict.fromkeys(_STRATEGY_FIELDS, (Kthena.V1_1,)),
+    **dict.fromkeys((*_STRATEGY_FIELDS, _WORKLOAD_REF, _USER_ANNOTATIONS), (Kthena.V1_1,)),
 }
 
 
@@ -251,3 +259,15 @@ def _versioned_fields_in_use(manifest: ServingManifest) -> Iterator[tuple[str, s
             yield f"{path}.maxUnavailable", _ROLE_LIMIT
         if role.get(_SURGE) is not None:
             yield f"{path}.{_SURGE}", _SURGE
+    yield from _versioned_pod_fields(manifest)
+
+
+def _versioned_pod_fields(manifest: ServingManifest) -> Iterator[tuple[str, str]]:
+    for template in manifest.templates():
+        if template.spec.get(_WORKLOAD_REF) is not None:
+            yield f"{template.path}.spec.{_WORKLOAD_REF}", _WORKLOAD_REF
+        for index, volume in enumerate(sequence(template.spec.get("volumes"))):
+            for position, source in enumerate(sequence(at(volume, "projected", "sources"))):
+                if at(source, *_USER_ANNOTATIONS.split(".")) is not None:
+                    path = f"{template.path}.spec.volumes[{index}].projected.sources[{position}]"
+                    yield f"{path}.{_USER_ANNOTATIONS}", _USER_ANNOTATIONS

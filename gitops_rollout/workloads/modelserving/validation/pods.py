@@ -4,16 +4,15 @@ Most rules apply the checks shared by all kinds to each role's entry and worker 
 values that Kthena overwrites.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.modelserving.manifest import ServingManifest
-from gitops_rollout.workloads.modelserving.revision.canonical_form import plugins_of
-from gitops_rollout.workloads.modelserving.schema import ENTRY_ADDRESS, HEADLESS_SERVICE, OWNED_ENV
+from gitops_rollout.workloads.modelserving.revision.canonical_form import owned_variables, plugins_of
 from gitops_rollout.workloads.validation import pod_creation, pod_templates
 from gitops_rollout.workloads.validation.pod_creation import PodToCreate
-from gitops_rollout.workloads.validation.pod_templates import CONTAINER_FIELDS, PodTemplate
+from gitops_rollout.workloads.validation.pod_templates import CONTAINER_FIELDS
 from gitops_rollout.workloads.values import problem
 
 
@@ -72,30 +71,27 @@ def warn_service_account_conflict(manifest: ServingManifest) -> Iterator[Problem
     return pod_templates.warn_service_account_conflict(manifest.templates())
 
 
-def warn_overwritten_fields(manifest: ServingManifest) -> Iterator[Problem]:
-    """Warn about values that Kthena overwrites in every pod: the scheduler and its own variables."""
+def warn_overwritten_scheduler(manifest: ServingManifest) -> Iterator[Problem]:
     for template in manifest.templates():
         if template.spec.get("schedulerName") is not None:
             message = "Kthena overwrites it with spec.schedulerName; it has no effect here"
             yield problem(f"{template.path}.spec.schedulerName", "NO_EFFECT", message)
-        yield from _warn_overwritten_env(template)
+
+
+def warn_overwritten_env(manifest: ServingManifest, also_owned: Collection[str] = ()) -> Iterator[Problem]:
+    """Warn about variables that Kthena sets itself. `also_owned` are those that only its version sets."""
+    for role_path, role in manifest.roles():
+        owned = (*owned_variables(manifest.value, role), *also_owned)
+        templates = (each for each in manifest.templates() if each.path.startswith(f"{role_path}."))
+        for path, container in (
+            found for each in templates for found in each.containers("initContainers", "containers")
+        ):
+            for index, entry in enumerate(sequence(container.get("env"))):
+                if (name := text(at(entry, "name"))) in owned:
+                    message = f"Kthena sets {name} itself; this entry has no effect"
+                    yield problem(f"{path}.env[{index}]", "NO_EFFECT", message)
 
 
 def _all_containers(manifest: ServingManifest) -> Iterator[tuple[str, Object]]:
     for template in manifest.templates():
         yield from template.containers(*CONTAINER_FIELDS)
-
-
-_ENTRY_ADDRESS_NOTE = (
-    f". From v1.1 the entry takes effect without the plugin {HEADLESS_SERVICE}, but a change to it alone is "
-    "still not rolled out: use another name"
-)
-
-
-def _warn_overwritten_env(template: PodTemplate) -> Iterator[Problem]:
-    for path, container in template.containers("initContainers", "containers"):
-        for index, entry in enumerate(sequence(container.get("env"))):
-            if (name := text(mapping(entry).get("name"))) in OWNED_ENV:
-                message = f"Kthena sets {name} itself; this entry has no effect"
-                message += _ENTRY_ADDRESS_NOTE if name == ENTRY_ADDRESS else ""
-                yield problem(f"{path}.env[{index}]", "NO_EFFECT", message)
