@@ -136,7 +136,7 @@ def upgrade(
         upgraded: dict[str, Kind] = {}
         if (new_kthena := parse_kthena_option(kthena)) is not None:
             predictors[MODEL_SERVING.kind] = partial(predict_kthena_upgrade, old_kthena, new_kthena)
-            upgraded[MODEL_SERVING.kind] = ModelServingKind(CONTROLLERS[new_kthena])
+            upgraded[MODEL_SERVING.kind] = ModelServingKind(CONTROLLERS[new_kthena], version_assumed=False)
         if dynamo is not None:
             predictors[DYNAMO_GRAPH.kind] = partial(predict_dynamo_upgrade, where.pipeline.dynamo, dynamo)
         impacts = list(predict_upgrade_impact(runner, predictors, upgraded))

@@ -52,7 +52,7 @@ class ControllerVersions:
         return ControllerVersions(self.path, detected, is_cached=True)
 
     def with_detected_version(self, pipeline: Pipeline) -> Pipeline:
-        """Return the pipeline with the detected version, if its configured one does not match the CRD."""
+        """Return the pipeline with the detected version, unless it names one that matches the CRD."""
         if not self.detected or pipeline.kthena in self.detected:
             return pipeline
         return copy.replace(pipeline, kthena=self.detected[0])
@@ -66,6 +66,8 @@ class ControllerVersions:
         if not detected:
             return ""
         self._save(detected)
+        if assumed in detected:
+            return ""
         return (
             f"the {kind.kind} CRD belongs to Kthena {detected[0]}, not {assumed}. The next pass follows the "
             f"CRD. Write `kthena: {detected[0]}` in the settings"
@@ -76,6 +78,6 @@ class ControllerVersions:
 
 
 def _other_versions(pipeline: Pipeline, kind: Kind, crd: Object) -> tuple[Kthena, ...]:
-    """Return the versions that match a CRD, unless the pipeline's own is among them."""
+    """Return the versions that match a CRD, unless the pipeline names one of them."""
     detected = tuple(Kthena(version) for version in kind.observed.versions(crd))
-    return () if (pipeline.kthena or LATEST_KTHENA) in detected else detected
+    return () if pipeline.kthena in detected else detected

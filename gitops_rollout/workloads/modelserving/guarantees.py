@@ -43,13 +43,13 @@ def guarantees_for(controls: Object, controller: KthenaBehavior, *, assumed: boo
         count_labels=None if controller.status_true else (f"{LABEL_PREFIX}name", f"{LABEL_PREFIX}role"),
         candidate_lifetime=describe_candidate_lifetime(controls, controller),
         no_parking_reason=_why_no_parking(controller, by_role=by_role, assumed=assumed),
-        autoscaling_risk=_describe_autoscaling_risk(controls, controller),
+        autoscaling_risk=_describe_autoscaling_risk(controls, controller.limits_bounded or assumed),
     )
 
 
-def _describe_autoscaling_risk(controls: Object, controller: KthenaBehavior) -> str:
+def _describe_autoscaling_risk(controls: Object, is_bounded: bool) -> str:
     strategy = mapping(controls.get("rolloutStrategy"))
-    limits = find_count_dependent_limits(strategy, caps_unavailable=controller.limits_bounded)
+    limits = find_count_dependent_limits(strategy, caps_unavailable=is_bounded)
     if not limits:
         return ""
     return (

@@ -66,6 +66,11 @@ from gitops_rollout.workloads.rendering.injection import Injection
 from gitops_rollout.workloads.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.workloads.values import without
 
+_IN_DOUBT = (
+    "No Kthena version is known, so this is not published. On an older one, name it under `kthena:` in the "
+    "settings, or by --kthena"
+)
+
 
 @dataclass(frozen=True, slots=True)
 class ModelServingKind(Kind):
@@ -99,6 +104,11 @@ class ModelServingKind(Kind):
     def _rules_in_doubt(self) -> UpstreamRules:
         """Return the rules of the newest version if the version is a guess, since that one may be running."""
         return self.upstream.for_version(NEWEST_KTHENA) if self.version_assumed else self._rules
+
+    @property
+    def _has_bounded_limits(self) -> bool:
+        """Return whether limits must stay within the replicas. Every version accepts such limits."""
+        return self.controller.limits_bounded or self.version_assumed
 
     @property
     def _owns_entry_address(self) -> bool:
@@ -176,7 +186,14 @@ class ModelServingKind(Kind):
         )
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
-        return self._rules.resolve(self._update_problems(text, controls, new)).errors
+        problems = self._update_problems(text, controls, new)
+        return (*self._rules.resolve(problems).errors, *self._find_errors_in_doubt(problems))
+
+    def _find_errors_in_doubt(self, problems: Sequence[Problem]) -> list[Problem]:
+        """Return the further errors of the newest version, if no version is known."""
+        further = (problem for problem in problems if not self._rules.applies(problem))
+        errors = self._rules_in_doubt.resolve(further).errors
+        return [replace(error, message=f"{error.message}. {_IN_DOUBT}") for error in errors]
 
     def _update_problems(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
         return (
@@ -291,12 +308,13 @@ class ModelServingKind(Kind):
         # `supported` is a copy exactly if role partitions are needed and the CRD has none. Then never write
         # one, whatever `partition` asks for.
         written_partition = partition if supported is controls or partition is None else {}
-        if written_partition and self.controller.limits_bounded:
-            written_partition = workload.cap_partition(written_partition, controls)
-        return self._fit_limits(workload.render_model_serving(text, supported, injection, written_partition))
+        manifest = workload.render_model_serving(
+            text, supported, injection, written_partition, caps_partition=self._has_bounded_limits
+        )
+        return self._fit_limits(manifest)
 
     def _fit_limits(self, manifest: Object) -> Object:
-        return fit_limits(manifest, caps_unavailable=self.controller.limits_bounded)
+        return fit_limits(manifest, caps_unavailable=self._has_bounded_limits)
 
     def _supported_controls(self, controls: Object) -> Object:
         """Drop the role partitions from the controls if the CRD has no field for them."""
@@ -343,7 +361,10 @@ class ModelServingKind(Kind):
         return tuple(restarts.footprint(spec, verdict))
 
     def impact(self, old: Spec, new: Spec) -> Impact:
-        new, rejections = self._rules.resolve_update(new, self._update_problems(old.text, old.controls, new))
+        problems = self._update_problems(old.text, old.controls, new)
+        new, rejections = self._rules.resolve_update(new, problems)
+        # Only a warning here, since the service may learn the version from its cluster.
+        new = replace(new, warnings=(*new.warnings, *self._find_errors_in_doubt(problems)))
         old, new = (replace(side, text=self._compared(side.text)) for side in (old, new))
         return impact.compute_impact(old, new, self.controller, rejections)
 

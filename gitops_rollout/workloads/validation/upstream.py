@@ -101,7 +101,7 @@ class UpstreamRules:
         for finding in problems:
             if not isinstance(finding, UpstreamProblem):
                 errors.append(finding)
-            elif not self._applies(finding):
+            elif not self.applies(finding):
                 continue
             elif rule := next((r for r in self.relaxed if r.matches(finding.code, finding.path)), None):
                 warnings.append(_with_note(finding, f"This is {_RELAXED} {rule}"))
@@ -128,7 +128,10 @@ class UpstreamRules:
         errors, relaxed = self.resolve(problems)
         return replace(new, warnings=(*new.warnings, *relaxed)), errors
 
-    def _applies(self, finding: UpstreamProblem) -> bool:
+    def applies(self, finding: Problem) -> bool:
+        """Return whether this version and this CRD have the rule that found a problem."""
+        if not isinstance(finding, UpstreamProblem):
+            return True
         if finding.in_crd and self.schemas:
             return False
         return finding.versions is None or self.version is None or self.version in finding.versions

@@ -21,7 +21,12 @@ from gitops_rollout.workloads.values import without
 
 
 def render_model_serving(
-    source_text: Object, controls: Object, injection: Injection, partition: Thresholds | None
+    source_text: Object,
+    controls: Object,
+    injection: Injection,
+    partition: Thresholds | None,
+    *,
+    caps_partition: bool = False,
 ) -> Object:
     """Build the object without name, namespace or gitops-rollout annotations. Inputs are not mutated.
 
@@ -31,6 +36,7 @@ def render_model_serving(
     spec = mapping(source_text.get("spec"))
     template = mapping(spec.get("template"))
     partitions = _partitions_to_publish(controls, partition)
+    partitions = _cap_partitions(partitions, controls) if caps_partition else partitions
     roles: list[Json] = [
         _render_role(role, controls, injection, partitions) for role in roles_of(source_text)
     ]
@@ -53,10 +59,13 @@ def render_model_serving(
     }
 
 
-def cap_partition(partition: Thresholds, controls: Object) -> Thresholds:
-    """Lower each partition to the replica count. A scale-down in mid-rollout can leave it above."""
+def _cap_partitions(partitions: Object, controls: Object) -> Object:
+    """Lower each partition to the replica count. A scale-down can leave it above."""
     counts = unit_counts(controls)
-    return {name: min(number, counts.get(name) or number) for name, number in partition.items()}
+    return {
+        name: min(number, counts.get(name) or number) if isinstance(number, int) else number
+        for name, number in partitions.items()
+    }
 
 
 def _partitions_to_publish(controls: Object, partition: Thresholds | None) -> Object:
