@@ -423,6 +423,10 @@ class ControllerBehavior(Protocol):
         """Return the forbidden changes in `new`, compared with the last accepted text and controls."""
         return ()
 
+    def check_restored_counts(self, controls: Object, new: Spec) -> tuple[Problem, ...]:
+        """Return why the controller would refuse the counts of `controls` during an update to `new`."""
+        return ()
+
     def keep_spelling(self, known: Sequence[Object], new: Object) -> Object:
         """Return `new` with its unchanged parts spelled as in the `known` texts, which come newest first.
 

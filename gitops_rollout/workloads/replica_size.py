@@ -8,6 +8,7 @@ from fractions import Fraction
 from math import ceil
 
 from gitops_rollout.api.json_values import Json, Object, at, sequence
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.workloads.accelerators import accelerators_by_resource, count_accelerators
@@ -106,6 +107,12 @@ def keeps_own_counts(kind: Kind, old: Spec, new: Spec) -> bool:
     if kind.canonical(old.text) == kind.canonical(new.text) or has_no_workers(kind, new.text, new.controls):
         return False
     return lowers_count(kind, old, new, list_counts(kind, new.controls))
+
+
+def check_abort(kind: Kind, old: Spec, new: Spec) -> tuple[Problem, ...]:
+    """Return why the controller would refuse an abort, which restores the counts that `old` keeps."""
+    problems = kind.check_restored_counts(old.controls, new)
+    return problems if problems and keeps_own_counts(kind, old, new) else ()
 
 
 def lowers_count(kind: Kind, old: Spec, new: Spec, counts: Thresholds) -> bool:

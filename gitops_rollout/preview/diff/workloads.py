@@ -55,6 +55,7 @@ from gitops_rollout.workloads.changes.references import find_config_maps, find_r
 from gitops_rollout.workloads.config_map_diff import compare_specs
 from gitops_rollout.workloads.protocol import Kind, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.workloads.registry import workload_ref
+from gitops_rollout.workloads.replica_size import check_abort
 
 _ROUTE_NEEDS_CLUSTER = Problem(
     code="ROUTE_NEEDS_CLUSTER",
@@ -413,6 +414,9 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     controls = replica_ownership.controls_as_published(kind, now.policy, new.controls, old_controls)
     old, new = replace(old, controls=old_controls), replace(new, controls=controls)
     impact = compare_specs(kind, old, new)
+    if unabortable := check_abort(kind, old, new):
+        rejections = (*impact.rejections, *unabortable)
+        impact = replace(impact, verdict=Verdict.REJECT, components=(), rejections=rejections)
     impact = replica_ownership.warn_of_unknown_count(kind, now.policy, controls, impact)
     impact = resizing.warn_of_waiting_counts(kind, old, new, impact)
     impact = image_updates.describe_planned_update(kind, now.policy, old, new, impact)

@@ -189,6 +189,12 @@ class ModelServingKind(Kind):
         problems = self._update_problems(text, controls, new)
         return (*self._rules.resolve(problems).errors, *self._find_errors_in_doubt(problems))
 
+    def check_restored_counts(self, controls: Object, new: Spec) -> tuple[Problem, ...]:
+        shares_object = self.parallel is None
+        return self._rules.resolve(
+            immutable_fields.check_abort(controls, new) if shares_object else ()
+        ).errors
+
     def _find_errors_in_doubt(self, problems: Sequence[Problem]) -> list[Problem]:
         """Return the further errors of the newest version, if no version is known."""
         further = (problem for problem in problems if not self._rules.applies(problem))

@@ -9,6 +9,7 @@ from gitops_rollout.cluster.observe.replicas.pod_health import summarize_pods
 from tests import gitrepo
 from tests.cli.shell import Team, create_team, run
 from tests.reconcile.support.specs import policy, routed, serving
+from tests.workloads.modelserving import manifests
 
 pytestmark = pytest.mark.slow
 
@@ -195,6 +196,30 @@ def test_parallel_changes_immutable_fields_and_leaves_stable_as_it_was_created(u
     assert stable["template"] == before["template"]
     assert stable["rolloutStrategy"]["roleCoordination"] == before["rolloutStrategy"]["roleCoordination"]
     assert "serve" not in yaml.dump(stable)
+
+
+def coordinated_pair(image, instances, gpus):
+    decode = manifests.pod(image, resources={"limits": {"nvidia.com/gpu": gpus}})
+    coordination = {"maxSkew": "50%", "dependencies": [{"role": "prefill", "dependsOn": ["decode"]}]}
+    roles = manifests.role("prefill", replicas=2), manifests.role("decode", decode, replicas=instances)
+    value = manifests.serving(*roles, rolloutStrategy={**manifests.BY_ROLE, "roleCoordination": coordination})
+    return yaml.safe_dump(value)
+
+
+def test_no_gate_opens_for_a_rollout_whose_abort_kthena_would_refuse(users, tmp_path):
+    old, new = coordinated_pair("engine:1", 1, 2), coordinated_pair("engine:2", 2, 1)
+    users.push(old)
+    users.commit({"chat.yaml": new})
+    assert "could not be aborted" in " ".join(users("once").err.split())
+    assert not users.gates()
+    for name, text in {"old.yaml": old, "new.yaml": new}.items():
+        (tmp_path / name).write_text(text)
+    shown = run("diff", tmp_path / "old.yaml", tmp_path / "new.yaml", "--kthena", "v1.1")
+    assert "could not be aborted" in " ".join(shown.out.split())
+
+    users.push(coordinated_pair("engine:1", 2, 2))
+    users.push(coordinated_pair("engine:2", 4, 1))
+    assert users.gates()
 
 
 def test_by_role_only_the_role_with_a_new_image_alone_keeps_its_labels(users):

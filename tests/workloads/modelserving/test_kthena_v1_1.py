@@ -8,6 +8,7 @@ from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.settings.relaxed_rules import RelaxedRule
 from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from gitops_rollout.workloads.modelserving.kind import ModelServingKind
+from gitops_rollout.workloads.replica_size import check_abort
 from gitops_rollout.workloads.revisions.record import NO_INJECTION
 from gitops_rollout.workloads.validation.upstream import UpstreamRules
 from tests.workloads.checker import KindChecker
@@ -310,6 +311,24 @@ def test_a_dependency_needs_room_for_both_revisions_if_its_caller_changes_too():
 
     assert [refusal.code for refusal in V1_1.update(pair("a", "a"), pair("b", "b")).rejections] == ["RANGE"]
     assert V1_1.update(pair("a", "a"), pair("a", "b")).rejections == ()
+
+
+@pytest.mark.parametrize("prefill", ["a", "b"], ids=["decode alone", "both roles"])
+def test_a_rollout_is_refused_if_kthena_would_refuse_its_abort(prefill):
+    def pair(image, instances, gpus):
+        decode = pod("a", resources={"limits": {"nvidia.com/gpu": gpus}})
+        roles = role("prefill", pod(image), replicas=2), role("decode", decode, replicas=instances)
+        return coordinated(*roles, dependencies=[waits("prefill", "decode")])
+
+    def check(old, new, checker=V1_1):
+        return check_abort(
+            checker.kind, checker.accepted(pair("a", *old)), checker.accepted(pair(prefill, *new))
+        )
+
+    (refusal,) = check((1, 2), (2, 1))
+    assert "could not be aborted" in refusal.message
+    assert check((1, 2), (2, 1), PARALLEL) == check((2, 2), (4, 1)) == ()
+    assert check((1, 2), (2, 2)) == ()  # with the same size, stable gets the higher count too
 
 
 def test_a_role_that_does_not_move_gets_the_partition_that_coordination_needs():

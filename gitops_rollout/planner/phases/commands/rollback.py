@@ -15,11 +15,11 @@ decides when the source's revision may follow.
 """
 
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import Spec
 from gitops_rollout.planner.abort import causes
 from gitops_rollout.planner.phases import due_gate, timing, vetoes
 from gitops_rollout.planner.phases.output_branch.merges import take_gate
 from gitops_rollout.planner.phases.settle import settle
+from gitops_rollout.planner.phases.source_spec import resizing
 from gitops_rollout.planner.phases.unattended import Authority, decide_unattended
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.builder import PlanBuilder
@@ -27,6 +27,7 @@ from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.planner.state.model import Held, State
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.strategies import own_sizes
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.transitions import required_facts
@@ -88,9 +89,11 @@ def _why_not_found(inputs: PlanInput, builder: PlanBuilder, name: str) -> str:
 def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> str:
     """Check the target as an update of stable, by the rules that apply to the source."""
     state = builder.state
-    target_spec = Spec(inputs.key, target.text, state.accepted.controls)
-    problems = inputs.kind.check_update(
-        builder.history[state.stable].text, state.accepted.controls, target_spec
+    kind = inputs.kind
+    spec = builder.history.spec(inputs.key, target.text, own_sizes.controls_of(kind, state, target.id))
+    problems = (
+        *kind.check_update(builder.history[state.stable].text, state.accepted.controls, spec),
+        *resizing.check_way_back(inputs, builder, kind, spec),
     )
     return "; ".join(
         f"cannot roll back to {target.id}: {problem.path}: {problem.message}" for problem in problems

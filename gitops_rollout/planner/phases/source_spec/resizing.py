@@ -43,6 +43,7 @@ from gitops_rollout.workloads.own_counts import (
 )
 from gitops_rollout.workloads.protocol import DEFAULT_REPLICAS, Kind
 from gitops_rollout.workloads.replica_size import (
+    check_abort,
     compare_gpus,
     compete_for_gpus,
     digest_size,
@@ -124,6 +125,14 @@ def find_last_source(state: State, history: History) -> Revision | None:
     current = state.offered or (waiting.revision if waiting else state.stable)
     pending = filter(None, map(history.get, (current, *(entry.revision for entry in state.queued))))
     return max(pending, key=lambda revision: revision.number, default=None)
+
+
+def check_way_back(inputs: PlanInput, builder: PlanBuilder, kind: Kind, new: Spec) -> tuple[Problem, ...]:
+    """Return why a rollout from stable to `new` could not be aborted."""
+    state = builder.state
+    controls = own_sizes.controls_of(kind, state, state.stable)
+    stable = builder.history.spec(inputs.key, builder.history[state.stable].text, controls)
+    return check_abort(kind, stable, new)
 
 
 def needs_room_of_stable(inputs: PlanInput, state: State, history: History) -> bool:

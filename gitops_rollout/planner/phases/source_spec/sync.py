@@ -62,6 +62,7 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
     kind = inputs.kind if policy is None or strategy_frozen else inputs.kind.under(policy.strategy)
     refused = (
         *kind.check_update(stable.text, builder.state.accepted.controls, spec),
+        *resizing.check_way_back(inputs, builder, kind, spec),
         *strategy_of(kind).find_mixing_problems(kind, builder, spec, policy),
     )
     if refused:

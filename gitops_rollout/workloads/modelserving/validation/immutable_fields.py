@@ -8,7 +8,7 @@ Error codes:
     IMMUTABLE  a change of the effective schedulerName or the gang policy's minimums, or the policy's removal;
                under Kthena v1.1 also a change of the plugins, the role names or the role coordination
     ROLE_SET   a role added, removed or renamed under RoleRollingUpdate, which deletes removed roles at once
-    RANGE      a coordinated role that has no room for an old and a new instance
+    RANGE      a coordinated role that has no room for an old and a new instance, in the update or its abort
 """
 
 from collections.abc import Iterator
@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Object, at
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.modelserving.manifest import ROLES_PATH
 from gitops_rollout.workloads.modelserving.revision.canonical_form import role_names, scheduler_of
@@ -116,10 +117,29 @@ def _check_dependency_capacity(old_text: Object, new: Spec) -> Iterator[Problem]
     changed = changed_roles(old_text, new.text) if dependencies else frozenset()
     for caller in sorted(changed & dependencies.keys()):
         for name in sorted(changed.intersection(dependencies[caller])):
-            if role_replicas(new.controls, name) <= max(1, resolve_floors(new.controls).get(name, 0)):
+            if not _has_room_for_both(new.controls, name):
                 message = (
                     f"{caller} depends on {name} and both change, so {name} must keep an old instance while "
                     "it starts a new one. Give it more replicas than 1 and than its partition, or write "
                     "`strategy: Parallel`"
                 )
                 yield problem(f"{COORDINATION_PATH}.dependencies", "RANGE", message)
+
+
+@webhook_rule({Kthena.V1_1})
+def check_abort(old_controls: Object, new: Spec) -> Iterator[Problem]:
+    """Check that Kthena would accept an abort which restores the counts of `old_controls` in mid-update."""
+    dependencies = dependencies_of(coordination_in(new.controls) or {})
+    for name in sorted({name for needed in dependencies.values() for name in needed}):
+        count = role_replicas(old_controls, name)
+        if count != role_replicas(new.controls, name) and not _has_room_for_both(old_controls, name):
+            message = (
+                f"this rollout could not be aborted: other roles depend on {name}, so Kthena would refuse "
+                f"its return to {plural(count, 'instance')}. First raise its replicas in a commit of their "
+                "own, or write `strategy: Parallel`"
+            )
+            yield problem(f"{COORDINATION_PATH}.dependencies", "RANGE", message)
+
+
+def _has_room_for_both(controls: Object, role: str) -> bool:
+    return role_replicas(controls, role) > max(1, resolve_floors(controls).get(role, 0))
