@@ -33,6 +33,8 @@ It does not follow Kthena's releases, since that would change the meaning of exi
 NEWEST_KTHENA = Kthena.V1_1
 """The newest Kthena release that is known."""
 
+RELEASED_BEFORE_V1_1 = frozenset({Kthena.V0_4, Kthena.V1_0})
+
 FORMER_DEFAULT = "semantic"
 """The name that our first release used for `Kthena.PROPOSAL`, which was then the default.
 

@@ -55,7 +55,7 @@ from gitops_rollout.source.restriction import Restriction
 from gitops_rollout.workloads.capabilities import check_capabilities
 from gitops_rollout.workloads.observation.pod_labels import Exposure, PodLabels, template_labels
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.registry import drop_default_strategy, exposure_of
+from gitops_rollout.workloads.registry import drop_default_strategy, exposure_of, is_kthena_before_v1_1
 from gitops_rollout.workloads.revisions.record import NO_INJECTION
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules
@@ -591,6 +591,11 @@ class Source:
         )
         return tuple(dict.fromkeys(warnings))
 
+    @property
+    def _router_objects(self) -> RouterObjects:
+        needs_parents = is_kthena_before_v1_1(self.kinds.values())
+        return replace(self.passthrough.router_objects, needs_parents=needs_parents)
+
     def _resolve_route(
         self, merged: MergedPolicy, key: WorkloadKey, revision_rollout: RevisionRollout | None
     ) -> MergedPolicy:
@@ -614,7 +619,7 @@ class Source:
             None,
             f"RevisionRollout {revision_rollout.name}",
             route_kind,
-            self.passthrough.router_objects if uses_router else RouterObjects(),
+            self._router_objects if uses_router else RouterObjects(),
             kind.by_component(spec.controls),
             unreadable_files=self.unreadable_files,
             neighbours=self.passthrough.neighbours(key.namespace),

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
 
-from gitops_rollout.api.controllers import LATEST_KTHENA, Dynamo, Kthena
+from gitops_rollout.api.controllers import LATEST_KTHENA, RELEASED_BEFORE_V1_1, Dynamo, Kthena
 from gitops_rollout.api.json_values import Object, text
 from gitops_rollout.api.metrics.pod_selectors import Exporter
 from gitops_rollout.api.policy.policy import Policy
@@ -192,3 +192,13 @@ def optional_scalar_fields() -> frozenset[str]:
 register_kind(MODEL_SERVING)
 register_kind(DYNAMO_GRAPH)
 register_kind(DEPLOYMENT)
+
+
+def is_kthena_before_v1_1(kinds: Iterable[Kind]) -> bool:
+    """Return whether these kinds are configured for such a release, as opposed to assuming it."""
+    return any(
+        isinstance(kind, ModelServingKind)
+        and not kind.version_assumed
+        and kind.controller.version in RELEASED_BEFORE_V1_1
+        for kind in kinds
+    )

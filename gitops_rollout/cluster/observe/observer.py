@@ -15,6 +15,7 @@ from datetime import datetime
 from functools import cache, cached_property, partial
 from typing import Literal
 
+from gitops_rollout.api.controllers import RELEASED_BEFORE_V1_1, Kthena
 from gitops_rollout.api.documents.single_document import load_single_or_none
 from gitops_rollout.api.errors import ClusterUnavailable, NotPermitted, NotReadable, NotServed
 from gitops_rollout.api.failures import Component, Failure
@@ -118,6 +119,8 @@ class ClusterObserver:
     _workloads_by_stem: dict[Read, dict[str, list[Object]] | Unreadable] = field(default_factory=dict)
     failed_pods: FailedPodStore | None = None
     sync_cluster: SyncCluster | None = None
+    kthena: Kthena | None = None
+    """The configured or detected version."""
 
     @contextmanager
     def recording(self, log: ReadLog) -> Iterator[None]:
@@ -188,7 +191,7 @@ class ClusterObserver:
         controllers = self._gateway_controllers(object_pairs)
         has_model_route = kthena_router.uses_model_route(state)
         router = (
-            kthena_router.read_router_view(self._list, namespace, state)
+            kthena_router.read_router_view(self.router_objects(namespace), self._list, namespace, state)
             if has_model_route or any(map(is_kthena_router, controllers.values()))
             else kthena_router.RouterView()
         )
@@ -315,7 +318,10 @@ class ClusterObserver:
 
     def router_objects(self, namespace: str) -> RouterObjects | Unreadable:
         """List the ModelRoutes and ModelServers that concern the workloads of a namespace."""
-        return kthena_router.read_router_objects(self._list, namespace)
+        objects = kthena_router.read_router_objects(self._list, namespace)
+        if isinstance(objects, Unreadable):
+            return objects
+        return replace(objects, needs_parents=self.kthena in RELEASED_BEFORE_V1_1)
 
     def _probe_pods(
         self, kind: Kind, workloads: Mapping[str, Object], pods: Mapping[str, Listed]

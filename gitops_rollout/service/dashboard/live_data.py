@@ -252,9 +252,14 @@ def _open_live_status(settings: Settings, pipeline: Pipeline, head: str) -> Iter
         with_detected_version(settings, pipeline),
     )
     connect = partial(open_cluster, pipeline.cluster, folder / "cluster", settings.timeout)
-    sync_cluster = open_sync_cluster(pipeline, folder)
+    observer = ClusterObserver(
+        connect,
+        failed_pods=failed_pods,
+        sync_cluster=open_sync_cluster(pipeline, folder),
+        kthena=pipeline.kthena,
+    )
     with (
-        closing(ClusterObserver(connect, failed_pods=failed_pods, sync_cluster=sync_cluster)) as observer,
+        closing(observer),
         open_output_history(own_settings, pipeline, head) as history,
     ):
         yield LiveStatus(history.output, history.root, head, history.kinds, observer, history.committer)

@@ -141,6 +141,7 @@ class PipelineParts:
                 observer.sync_cluster = open_sync_cluster(pipeline, folder)
                 versions = versions.detect(pipeline, observer) if plans and pipeline.observes else versions
                 pipeline = versions.with_detected_version(pipeline)
+                observer.kthena = pipeline.kthena
                 observer.check_version_mismatch = partial(versions.check_mismatch, pipeline)
             schemas = PipelineSchemas.open(folder / "crds.json", pipeline, cache)
             reader = make_reader(settings, pipeline, source, cache, schemas.by_kind)

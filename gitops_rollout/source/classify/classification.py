@@ -22,7 +22,6 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout import __version__
-from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.documents.alias_limits import find_alias_overflow
 from gitops_rollout.api.documents.ambiguity import find_merge_keys, is_unambiguous
 from gitops_rollout.api.documents.emit import emit
@@ -70,9 +69,8 @@ from gitops_rollout.source.items import ItemCategory, SourceItem
 from gitops_rollout.source.lint.documents import lint_outside_spec
 from gitops_rollout.source.lint.manifests.document import lint_manifest
 from gitops_rollout.workloads.changes.references import find_config_maps
-from gitops_rollout.workloads.modelserving.kind import ModelServingKind
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.registry import index_kinds_by_alias
+from gitops_rollout.workloads.registry import index_kinds_by_alias, is_kthena_before_v1_1
 from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, add_prune_protection
 from gitops_rollout.workloads.routes.kthena.objects import API_VERSION as MODEL_ROUTE_VERSION
 from gitops_rollout.workloads.routes.kthena.schema import model_route_problems
@@ -136,11 +134,7 @@ class ParseOptions:
     @property
     def may_have_model_providers(self) -> bool:
         """False if Kthena is known to be older than the kind ExternalModelProvider."""
-        servings = (kind for kind in self.kinds.values() if isinstance(kind, ModelServingKind))
-        return all(
-            kind.version_assumed or kind.controller.version not in (Kthena.V0_4, Kthena.V1_0)
-            for kind in servings
-        )
+        return not is_kthena_before_v1_1(self.kinds.values())
 
     @cached_property
     def cache_key(self) -> str:

@@ -215,7 +215,7 @@ def test_no_gate_opens_for_a_rollout_whose_abort_kthena_would_refuse(users, tmp_
     for name, text in {"old.yaml": old, "new.yaml": new}.items():
         (tmp_path / name).write_text(text)
     shown = run("diff", tmp_path / "old.yaml", tmp_path / "new.yaml", "--kthena", "v1.1")
-    assert "could not be aborted" in " ".join(shown.out.split())
+    assert "could not be aborted" in " ".join(shown.err.split())
 
     users.push(coordinated_pair("engine:1", 2, 2))
     users.push(coordinated_pair("engine:2", 4, 1))

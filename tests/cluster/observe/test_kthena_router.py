@@ -1,5 +1,7 @@
 """Test when an HTTPRoute counts as accepted by Kthena's router, which writes no status."""
 
+from dataclasses import replace
+
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.routing.kthena_router import check_pods_served
 from gitops_rollout.cluster.observe.routing.route_acceptance import check_route_accepted
@@ -31,4 +33,6 @@ def test_pods_need_a_model_server_that_no_model_route_of_the_gateway_targets():
     assert "None selects chat" in check(RouterObjects()).description
     assert "wins over any HTTPRoute" in check(with_route(PARENTS)).description
     assert check(with_route([{"name": "elsewhere"}])).answer is Answer.YES
+    assert check(with_route([])).answer is Answer.NO
+    assert check(replace(with_route([]), needs_parents=True)).answer is Answer.YES
     assert check(Unreadable("forbidden")).answer is Answer.UNKNOWN

@@ -66,9 +66,10 @@ def read_router_objects(list_objects: ListObjects, namespace: str) -> RouterObje
     )
 
 
-def read_router_view(list_objects: ListObjects, namespace: str, state: State) -> RouterView:
-    """Read what the facts about a workload's route depend on."""
-    objects = read_router_objects(list_objects, namespace)
+def read_router_view(
+    objects: RouterObjects | Unreadable, list_objects: ListObjects, namespace: str, state: State
+) -> RouterView:
+    """Add the pods that the facts about a workload's route depend on."""
     if isinstance(objects, Unreadable):
         return RouterView(objects)
     wanted = routing.wanted_route(state)
@@ -117,7 +118,7 @@ def _model_route_obstacles(
     for name in sorted(target_names(published) & {pool.name for pool in state.routed.pools}):
         if (namespace, name) not in objects.servers:
             yield Finding(Answer.NO, f"ModelServer {name} is not in the cluster")
-    rivals = [key for key, wins in rival_routes(namespace, gateway, objects.routes) if wins]
+    rivals = [key for key, wins in rival_routes(namespace, gateway, objects) if wins]
     if state.routed.stage == "alone" and (namespace, gateway.replaces) in objects.routes:
         rivals.append((namespace, gateway.replaces))
     for other_namespace, name in rivals:
@@ -148,7 +149,7 @@ def check_no_rival_route(gateway: Gateway, namespace: str, objects: RouterObject
     """Check that no other ModelRoute matches all requests of a rule that leads to the workload."""
     if isinstance(objects, Unreadable):
         return objects.finding
-    for key, takes_all in rival_routes(namespace, gateway, objects.routes):
+    for key, takes_all in rival_routes(namespace, gateway, objects):
         if takes_all:
             return Finding(
                 Answer.NO, f"ModelRoute {'/'.join(key)} matches the same requests, and the oldest wins"

@@ -20,6 +20,8 @@ class RouterObjects:
 
     routes: Mapping[NamespacedName, Object] = field(default_factory=dict)
     servers: Mapping[NamespacedName, Object] = field(default_factory=dict)
+    needs_parents: bool = False
+    """Whether only `parentRefs` attach a route to a Gateway, as in a router known to be older than v1.1."""
 
     @classmethod
     def index(cls, objects: Iterable[tuple[str, NamespacedName, Object]]) -> RouterObjects:

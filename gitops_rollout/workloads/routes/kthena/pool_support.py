@@ -11,7 +11,7 @@ from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.routes.kthena import selection
 from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, RouterObjects
-from gitops_rollout.workloads.routes.kthena.precedence import gateways_of
+from gitops_rollout.workloads.routes.kthena.precedence import gateways_of, serves_any
 from gitops_rollout.workloads.routes.route_input import RouteInput
 
 NO_MODEL_SERVER = "Kthena's router sees only pods that a ModelServer selects, and answers 404 for all others"
@@ -23,7 +23,8 @@ def why_overridden(
     """Explain that a ModelRoute on the same Gateway sends requests to these ModelServers; else return ""."""
     gateways = gateways_of(parents, namespace)
     for key in (key for server in servers for key in objects.routes_to(server)):
-        if gateways & gateways_of(sequence(at(objects.routes[key], "spec", "parentRefs")), namespace):
+        own_parents = gateways_of(sequence(at(objects.routes[key], "spec", "parentRefs")), key[0])
+        if serves_any(objects, key[0], own_parents, gateways):
             return (
                 f"ModelRoute {key[1]} wins over any HTTPRoute and reaches every revision, whatever the "
                 f"weights. Write route: ModelRoute/{key[1]} instead, or remove it"

@@ -1,19 +1,26 @@
 """Predict which ModelRoute and which rule a request follows.
 
 Kthena's router finds the routes for the request's model in all namespaces, and tries them oldest first. The
-first rule that matches wins. A route with `parentRefs` serves only those Gateways, and one without serves
-only a router that has none. Regular expressions are compared as text, and never evaluated.
+first rule that matches wins. A route with `parentRefs` serves only those Gateways, and one without serves a
+router that has none. Since v1.1 it also serves every Gateway of its namespace. Regular expressions are
+compared as text, and never evaluated.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Set
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.api.policy.gateway import Gateway
-from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, has_target, routing_of, rules_of
+from gitops_rollout.workloads.routes.kthena.objects import (
+    NamespacedName,
+    RouterObjects,
+    has_target,
+    routing_of,
+    rules_of,
+)
 
 
 def rival_routes(
-    namespace: str, gateway: Gateway, routes: Mapping[NamespacedName, Object]
+    namespace: str, gateway: Gateway, objects: RouterObjects
 ) -> Iterator[tuple[NamespacedName, bool]]:
     """Yield the other routes for the same model, apart from the generated one and the one that it replaces.
 
@@ -23,13 +30,26 @@ def rival_routes(
     own = {(namespace, gateway.name), (namespace, gateway.replaces)}
     models, parents = _models(routing.route_fields), gateways_of(gateway.parents, namespace)
     split_rules = [rule for rule in gateway.rules if has_target(rule, routing.server_name)]
-    for key, route in sorted(routes.items()):
+    for key, route in sorted(objects.routes.items()):
         spec = mapping(route.get("spec"))
         if key in own or not models & _models(spec):
             continue
         other_parents = gateways_of(sequence(spec.get("parentRefs")), key[0])
-        if parents & other_parents or not (parents or other_parents):
+        if (
+            serves_any(objects, key[0], other_parents, parents)
+            or serves_any(objects, namespace, parents, other_parents)
+            or not (parents or other_parents)
+        ):
             yield key, any(covers(other, rule) for other in rules_of(route) for rule in split_rules)
+
+
+def serves_any(
+    objects: RouterObjects, namespace: str, parents: Set[NamespacedName], gateways: Set[NamespacedName]
+) -> bool:
+    """Return whether a ModelRoute with this namespace and these parents serves one of the Gateways."""
+    if parents or objects.needs_parents:
+        return bool(parents & gateways)
+    return any(gateway_namespace == namespace for gateway_namespace, _ in gateways)
 
 
 def gateways_of(parents: Iterable[Json], namespace: str) -> set[NamespacedName]:

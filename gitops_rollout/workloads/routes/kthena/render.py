@@ -2,7 +2,7 @@
 
 The route is a copy of the user's. Each target that names the user's ModelServer is divided between those of
 stable and the candidate, and everything else stays. A revision without traffic is left out, because the
-router answers 404 if it chooses a ModelServer without Ready pods.
+router fails a request if it chooses a ModelServer without Ready pods.
 
 If a rule has 70 for the workload and 30 for another target, a weight of 25 gives 21 : 7 : 12. Ratios are
 rounded to weights of at most 100, and never to 0.

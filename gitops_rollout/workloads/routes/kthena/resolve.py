@@ -180,8 +180,7 @@ def _role_problems(route_input: RouteInput, gateway: Gateway, roles: Sequence[st
 
 
 def _rival_problems(route_input: RouteInput, gateway: Gateway) -> Iterator[Problem]:
-    routes = route_input.router_objects.routes
-    for name, takes_all in rival_routes(route_input.key.namespace, gateway, routes):
+    for name, takes_all in rival_routes(route_input.key.namespace, gateway, route_input.router_objects):
         if takes_all:
             message = (
                 f"ModelRoute {'/'.join(name)} matches the same requests. The oldest route wins, so it would "
@@ -196,7 +195,7 @@ def bypass_warnings(route_input: RouteInput, gateway: Gateway) -> Iterator[Probl
     endpoints = selection.role_endpoints(route_input.kind, route_input.source_text, key.name)
     reasons = {
         name: "serves the same model, and wins where both match because it is older"
-        for name, _ in rival_routes(key.namespace, gateway, objects.routes)
+        for name, _ in rival_routes(key.namespace, gateway, objects)
     }
     for server in selection.servers_of(objects, key, endpoints):
         for name in objects.routes_to(server):

@@ -166,11 +166,31 @@ def test_http_route_on_kthena_router_follows_the_version_and_the_model_routes():
     settings = {"parentRefs": parents, "implementation": "kthena-router"}
     steps = [{"replicas": "50%"}, {"replicas": "100%"}]
     files = with_spec(EXAMPLE, "rollout.yaml", route=None, gateway=settings, steps=steps)
+    (on_v1_0,) = resolve(files, Kthena.V1_0).problems
+    assert "to the first pool" in on_v1_0.message
+    for version in (Kthena.V1_1, None):  # a route without parents serves the Gateways of its namespace
+        assert "wins over" in resolve(files, version).problems[-1].message
+    files = with_spec(files, "route.yaml", parentRefs=[{"name": "other"}])
     assert (resolve(files).problems, resolve(files).warnings) == ((), ())
-    assert "to the first pool" in resolve(files, Kthena.V1_0).problems[0].message
     assert "wins over" in resolve(with_spec(files, "route.yaml", parentRefs=parents)).problems[0].message
     del files["server.yaml"]
     assert [warning.code for warning in resolve(files).warnings] == ["MODEL_SERVER_MISSING"]
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "is_rival"),
+    [
+        ([{"name": "edge"}], None, True),
+        (None, [{"name": "edge"}], True),
+        (None, [{"name": "edge", "namespace": "gateways"}], False),
+    ],
+)
+def test_a_route_without_parents_competes_on_the_gateways_of_its_namespace_since_v1_1(own, other, is_rival):
+    files = with_copy(with_spec(EXAMPLE, "route.yaml", parentRefs=own), "route.yaml", parentRefs=other)
+    assert [problem.code for problem in resolve(files, Kthena.V1_1).problems] == [
+        "ROUTE_NOT_OWNED"
+    ] * is_rival
+    assert resolve(files, Kthena.V1_0).problems == ()
 
 
 @pytest.mark.slow
