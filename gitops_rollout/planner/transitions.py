@@ -11,6 +11,7 @@ from enum import StrEnum
 
 from gitops_rollout.api.policy.strategy import uses_component_partitions
 from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state import live_groups
 from gitops_rollout.planner.state.facts import ACCEPTED, LIVE, OWNED, ROLLOUT_FIELD_KEPT, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.model import State
@@ -33,6 +34,8 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
     is_repaired = state.lostStable and not any(replicas_of(state, state.stable).values())
     if transition is Transition.STABLE_SHARE and (state.published.traffic_percent < 100 or is_repaired):
         return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
+    if transition is Transition.STEP and live_groups.is_step_empty(state):
+        facts = tuple(fact for fact in facts if fact != Fact(FactType.ROUTABLE, state.candidate or ""))
     has_stopped = (
         transition is Transition.STEP and state.graph(state.candidate) and is_shut_down(state, state.stable)
     )

@@ -90,6 +90,7 @@ class TargetFinder:
             pod
             for pod in self.observed
             if pod.state is PodState.READY and revision in pod.revisions and pod.name in self.live
+            if not pod.is_surge  # it may be deleted in the middle of the probe
         ]
         serving = [(pod, port) for pod in ready if (port := self._serving_port(revision, pod))]
         if not serving and (not ready or revision == self.state.stable):

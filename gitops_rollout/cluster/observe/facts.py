@@ -7,8 +7,8 @@ the output branch whose objects were compared.
 A probe here is an HTTP request that asks a Ready pod whether it can really serve.
 
 Facts about one revision:
-- ROUTABLE: all of its published replicas are serving, and its pool selects some of them, resolves, and has
-  a ready endpoint picker.
+- ROUTABLE: all of its published replicas are serving, at least one in a step, and its pool selects some of
+  them, resolves, and has a ready endpoint picker.
 - UPDATED: it has exactly its full number of replicas, all serving, and no other revision runs in its object.
 - REGISTERED: all of its replicas exist and its workers are serving. Its routers, the pods that pass requests
   to the workers, may still be waiting for the policy that we send them.
@@ -97,7 +97,7 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.router_state import manages_routers
 from gitops_rollout.planner.state.timestamps import format_timestamp
-from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.strategies import empty_steps, graphs
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.planner.timeline.rows import ReplicaCount
 from gitops_rollout.planner.traffic import routing
@@ -362,8 +362,9 @@ class FactEvaluator:
         """Summarize the pods that serve only the candidate; None without a candidate or readable replicas."""
         if self.state.candidate is None or isinstance(self.replicas, Unreadable):
             return None
+        surge = {name for replica in self.replicas.replicas if replica.is_surge for name in replica.pods}
         return summarize_pods(
-            self._own_pods, self._refusing_pods, self._components, self.objects.pod_evidence
+            self._own_pods, self._refusing_pods, self._components, self.objects.pod_evidence, surge
         )
 
     @cached_property
@@ -664,7 +665,13 @@ class FactEvaluator:
             *(self.kind.planners(published) for published, _ in objects if self.state.planned)
         )
         return LiveReplicas(
-            self.state, desired, tuple(replicas), one_object, strategy.has_graph_partitions, planners
+            self.state,
+            desired,
+            tuple(replicas),
+            one_object,
+            strategy.has_graph_partitions,
+            planners,
+            empty_steps.list_uncovered(self.kind, self.history, self.state),
         )
 
 

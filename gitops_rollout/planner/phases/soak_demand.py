@@ -9,6 +9,7 @@ from typing import NamedTuple
 from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.planner.phases import promotion
 from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state import live_groups
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.clocks import soak_ends_at
@@ -84,7 +85,7 @@ def _is_exempt(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
         or (is_own_traffic and not rounds.begins_last_round(kind, state, gate))
         or gates.advances_former_stable(kind, state, gate)
         or promotion.covering(kind, builder, gate) is not None
-        or rounds.rounds_step_up(state, gate)
+        or (live_groups.is_step_empty(state) and gate.partition is not None)
         or (state.lostStable and gate.partition is not None and gate.step != gates.DRAINED)
         or (is_router_change(gate) and gate.step != gates.PROMOTE)
     )

@@ -38,7 +38,7 @@ from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import Desired, PlanInput, Presence
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.timestamps import parse_timestamp
-from gitops_rollout.planner.strategies import graphs
+from gitops_rollout.planner.strategies import empty_steps, graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.traffic import rounds
 from gitops_rollout.planner.traffic.own_routes import find_route_hold, takes_last_replicas
@@ -94,7 +94,7 @@ def gate_timing(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> G
         if inputs.desired.presence is Presence.PRESENT and inputs.desired.problems:
             holds.append(find_unknown_policy(inputs.desired, builder.state))
         holds += [hold for hold in other_holds if hold.kind is not HoldKind.STABLE_NEEDED]
-        holds.append(_find_pipeline_hold(inputs, builder, gate))
+        holds += [_find_pipeline_hold(inputs, builder, gate), empty_steps.find_hold(inputs, builder, gate)]
         next_block_at = calendar.next_closing(inputs.now)
     deferred = None
     if gate is not None and rounds.finishes_round(inputs.kind, builder.state, gate):

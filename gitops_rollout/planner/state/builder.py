@@ -279,6 +279,7 @@ class _PublishedChanges(TypedDict, total=False):
     diverted: int
     groups: int
     goal: dict[str, int] | None
+    vacated: tuple[str, ...]
 
 
 class _PostponementChanges(TypedDict, total=False):

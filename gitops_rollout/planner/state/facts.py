@@ -259,6 +259,8 @@ class PodHealth:
     """The latest crash or eviction of these pods and their predecessors, or else their last warning."""
     pending_since: str = ""
     """When the oldest pod in the phase Pending was created."""
+    surge_ready_at: str = ""
+    """When the last surge pod became Ready. Such pods leave by plan, so `ready` and `ready_at` omit them."""
 
 
 class SyncState(IntEnum):
@@ -302,6 +304,7 @@ class ObservedPod:
     command: str = ""
     """The `kubectl` command that shows why it is not ready: a container's log, or else the pod's events."""
     start_error: StartError | None = None
+    is_surge: bool = field(default=False, kw_only=True)
     has_lost_readiness: bool = field(default=False, compare=False)
 
 

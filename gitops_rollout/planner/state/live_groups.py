@@ -32,6 +32,11 @@ def rounds_up(state: State) -> bool:
     return bool(count_groups(state)) and state.accepted.parsed_policy.proof is Proof.CLUSTER
 
 
+def is_step_empty(state: State) -> bool:
+    """Return whether the published step is known to lack replicas, so that it waits for none."""
+    return bool(state.published.vacated) or (rounds_up(state) and not updated_share(state))
+
+
 def updated_share(state: State) -> int:
     """Return the percentage of the groups that the partition updates; 100 if they are not followed."""
     groups = count_groups(state)

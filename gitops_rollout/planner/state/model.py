@@ -138,6 +138,8 @@ class Published:
     """The groups that a partition in percent divides, as last seen. 0 in a step that 0.2.0 took."""
     goal: dict[str, int] | None = None
     """The approved partition of a step in place that has rounds left."""
+    vacated: tuple[str, ...] = ()
+    """The components in which scaling has left a step in place no replica of the candidate."""
 
     @property
     def has_traffic(self) -> bool:

@@ -72,9 +72,9 @@ def is_forced_to_surge(kind: Kind, state: State, candidate: Spec) -> bool:
 
 
 def rounds_step_up(state: State, gate: Gate) -> bool:
-    """Return whether a gate only gives the published step of an autoscaled workload its first group."""
+    """Return whether a gate only gives replicas to the published step, which has none."""
     is_same_step = state.phase is RolloutPhase.ROLLING_OUT and gate.step == state.published.step
-    return is_same_step and bool(live_groups.partition_for_one_group(state))
+    return is_same_step and live_groups.is_step_empty(state)
 
 
 def finishes_round(kind: Kind, state: State, gate: Gate | None) -> bool:

@@ -69,6 +69,8 @@ class KthenaBehavior:
     """Whether an upgrade from or to this version changes hashes and restarts unprotected pods."""
     partition_by_ordinal: bool = False
     """Whether a partition protects the ordinals below it, rather than that many of the existing replicas."""
+    scale_down_protects: bool = True
+    """Whether a scale-down deletes the replicas above the partition first, before unready ones below it."""
     limits_bounded: bool = False
     """Whether the webhook rejects a partition or the groups' maxUnavailable above the replica count."""
     history_kept: bool = False
@@ -146,6 +148,7 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         spelling_hashed=False,
         upgrade_restarts=False,
         partition_by_ordinal=True,
+        scale_down_protects=False,
         limits_bounded=True,
         history_kept=True,
         updates_in_place=True,

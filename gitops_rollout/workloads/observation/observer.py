@@ -31,6 +31,8 @@ class PodMembership:
     """The replica's number, if a partition applies to it."""
     group: str = field(default="", compare=False)
     """The group within which the ordinal counts, unless the replica is a whole group."""
+    is_surge: bool = field(default=False, compare=False)
+    """Whether the controller runs the replica only during an update, and then deletes it."""
 
 
 @dataclass(frozen=True, slots=True)

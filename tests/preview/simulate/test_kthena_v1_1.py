@@ -1,44 +1,23 @@
 """Whole rollouts against the simulated Kthena v1.1, whose webhook checks everything that is published."""
 
+from datetime import timedelta
+
 import pytest
 
-from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.faults import Faults
-from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
-from tests.preview.simulate.support.policies import OBSERVED, PARALLEL, PLAIN, ROUTED
+from tests.preview.simulate.support.kthena_v1_1 import BY_ROLE, SURGING, source
+from tests.preview.simulate.support.policies import OBSERVED, PARALLEL, QUICK, ROUTED
 
 pytestmark = pytest.mark.slow
 
 STEPS = ["1", "50pct", "100pct", "complete"]
-BY_ROLE = "rolloutStrategy: {type: RoleRollingUpdate%s}"
 COORDINATED = BY_ROLE % ", roleCoordination: {maxSkew: 10%}"
-SURGING = "rolloutStrategy: {rollingUpdateConfiguration: {maxSurge: 1, maxUnavailable: 0}}"
 IN_PLACE = "rolloutStrategy: {updateMethod: InPlace}"
 BUDGETS = (
     "rolloutStrategy: {rollingUpdateConfiguration: {maxUnavailable: 3}, evictionStrategy: {minAvailable: 3}}"
 )
 HEADLESS = "plugins: [{name: headless-service, type: BuiltIn}]"
-
-
-def manifest(image, spec, roles):
-    listed = "".join(
-        f"    - {{name: {name}, {fields}, workerReplicas: 0, entryTemplate: {{spec: {{containers: "
-        f"[{{name: main, image: 'engine:{image}', ports: [{{containerPort: 8000}}]}}]}}}}}}\n"
-        for name, fields in roles.items()
-    )
-    return (
-        "apiVersion: workload.serving.volcano.sh/v1alpha1\nkind: ModelServing\n"
-        f"metadata: {{name: chat, namespace: serving}}\nspec:\n  replicas: 4\n  {spec}\n"
-        f"  template:\n    roles:\n{listed}"
-    ).encode()
-
-
-def source(spec="", policy=PLAIN, new_spec=None, **roles):
-    roles = roles or {"decode": "replicas: 1"}
-    manifests = {BEFORE: manifest("a", spec, roles), AFTER: manifest("b", new_spec or spec, roles)}
-    names = {BEFORE: "before.yaml", AFTER: "after.yaml"}
-    return SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.V1_1)
 
 
 @pytest.mark.parametrize(
@@ -84,3 +63,28 @@ def test_surge_adds_a_group_and_keeps_all_four_ready():
         if ready or sum(pod.ready for pod in pods) == 4:
             ready.add(sum(pod.ready for pod in pods))
     assert (min(ready), max(total)) == (4, 5)
+
+
+SURGE_SOURCES = {
+    "groups": (SURGING, {}),
+    "roles": (BY_ROLE % "", {"decode": "replicas: 4, maxSurge: 1, maxUnavailable: 0"}),
+    "with unavailable groups": (SURGING.replace("0}", "1}"), {}),
+}
+
+
+@pytest.mark.parametrize("name", SURGE_SOURCES)
+def test_surge_pods_neither_fail_a_slow_revision_nor_prove_its_steps(name):
+    """Each step loads the model twice, which takes longer than the progress deadline."""
+    spec, roles = SURGE_SOURCES[name]
+    policy = QUICK.replace("50%", "2, 3") + "  proof: Cluster\n  timeouts: {progress: 10m}\n"
+    simulation = prepare_simulation(source(spec, policy, **roles), Faults(), load_time=timedelta(minutes=7))
+    world, merged = simulation.world, 0
+    for snapshot in simulation.snapshots():
+        state = snapshot.state
+        assert state is None or (state.rejected is None and not (state.health and state.health.interruptions))
+        if snapshot.description.startswith("merges "):
+            lasting = [pod for pod in snapshot.pods if pod.ready and pod.uid not in world.controller.surge]
+            updated = {pod.place for pod in lasting if snapshot.revision_of(pod) == state.candidate}
+            assert len(updated) == merged
+            merged += 1
+    assert (merged, world.monitor.violations, snapshot.state.candidate) == (4, [], None)

@@ -85,6 +85,7 @@ class ReplicaCounter:
                 member in serving,
                 needs_policy=managed,
                 pods=names,
+                is_surge=member.is_surge,
             )
 
     def serves_only_candidate(self, pod: Object, published: Object) -> bool:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Protocol
 
+from gitops_rollout.api.workload import WHOLE
 from gitops_rollout.cluster.observe.replicas.published import ReplicaCounts
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.strategies import graphs
@@ -37,6 +38,8 @@ class Replica:
     """It is a router that serves nothing until it has received a router policy."""
     pods: tuple[str, ...] = ()
     """The names of its pods."""
+    is_surge: bool = False
+    """The controller deletes it once the update has ended."""
 
 
 @dataclass(frozen=True)
@@ -53,20 +56,28 @@ class LiveReplicas:
     """The partition is a replica count per component, so raising it returns replicas to stable."""
     planners: frozenset[str] = frozenset()
     """The components that only scale the others."""
+    uncovered: frozenset[str] = frozenset()
+    """The components that need a replica of the candidate, although the partition may publish none."""
 
     def is_routable(self, revision: str) -> bool:
         """Return whether all published replicas of a revision are serving; False if nothing is published.
 
         Stable is not expected to have the replicas that already run another revision (`count_displaced`).
         """
-        live_counts, published = self.live_counts(revision), self.published_counts.get(revision)
+        published = self.published_counts.get(revision)
         if published is None or not any(self.full_counts(revision).values()):
             return False
         return all(
-            live_counts[name].ready
-            >= self._required(revision, name, count) - self.count_displaced(revision, name)
+            self.lasting_counts(revision)[name].ready >= self.count_needed(revision, name, count)
             for name, count in published.items()
         )
+
+    def count_needed(self, revision: str, component: str, published: int) -> int:
+        """Return how many replicas of a component must serve. No step is proven by none."""
+        is_uncovered = revision == self.state.candidate and self.uncovered & {WHOLE, component}
+        if is_uncovered and not published and self.full_counts(revision).get(component):
+            return max(1, self.lasting_counts(revision)[component].existing)
+        return self._required(revision, component, published) - self.count_displaced(revision, component)
 
     def _required(self, revision: str, component: str, count: int) -> int:
         """Return `count` without the workers that a planner wants beyond the step's. They may never fit."""
@@ -103,6 +114,8 @@ class LiveReplicas:
             for name, count in total.items()
             for live in [live_counts.get(name, ReplicaCount())]
         )
+        if any(replica.is_surge for replica in self.replicas):
+            return False
         return complete and not (
             self.one_object and any(revision not in replica.matching_revisions for replica in self.replicas)
         )
@@ -133,6 +146,17 @@ class LiveReplicas:
             **self._counts_by_revision.get(revision, {}),
         }
 
+    def lasting_counts(self, revision: str) -> Mapping[str, ReplicaCount]:
+        """Return `live_counts` without the candidate's surge replicas, which serve but prove no step."""
+        counts = self.live_counts(revision)
+        if revision != self.state.candidate or not any(replica.is_surge for replica in self.replicas):
+            return counts
+        lasting = (
+            replica for replica in self.replicas if revision in replica.serves and not replica.is_surge
+        )
+        found = count_replicas((revision, replica) for replica in lasting).get(revision, {})
+        return {name: found.get(name, ReplicaCount()) for name in counts}
+
     def full_counts(self, revision: str) -> Mapping[str, int]:
         """Return the replica counts that a revision would have if it had its object to itself.
 
@@ -161,7 +185,7 @@ class LiveReplicas:
         # Example: of 4 replicas, 3 are published as stable and 1 as candidate, but 2 run the candidate. That
         # surplus of 1 is a displaced stable replica.
         surpluses = [
-            self.live_counts(other).get(component, ReplicaCount()).existing
+            self.lasting_counts(other).get(component, ReplicaCount()).existing
             - self.published_counts[other].get(component, 0)
             for other in others
         ]

@@ -29,11 +29,12 @@ class ReplicaExplainer:
 
     def not_routable(self, revision: str) -> Finding:
         """Report how many replicas are serving, and why the first of the others is not."""
-        live_counts, published = self.live.live_counts(revision), self.live.published_counts.get(revision, {})
+        live_counts = self.live.lasting_counts(revision)
+        published = self.live.published_counts.get(revision, {})
         shortfalls = [
-            f"{live_counts[name].ready} of {count} replicas of {name} are serving"
+            f"{live_counts[name].ready} of {needed} replicas of {name} are serving"
             for name, count in published.items()
-            if live_counts[name].ready < count
+            if live_counts[name].ready < (needed := max(count, self.live.count_needed(revision, name, count)))
         ]
         trouble, since = next(self._pod_problems(revision), ("", ""))
         message = (
@@ -51,6 +52,7 @@ class ReplicaExplainer:
         ]
         others = sum(revision not in replica.matching_revisions for replica in self.live.replicas)
         more = [f"{others} replicas run something else"] if others else []
+        more += ["a surge replica is still running"] * any(replica.is_surge for replica in self.live.replicas)
         unready = [trouble for trouble, _ in islice(self._pod_problems(revision), 1)]
         return Finding(Answer.NO, "; ".join([*shortfalls, *more, *unready]), "", self.list_command)
 

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text
 from gitops_rollout.cluster.observe.optional_reads import event_time, find_condition
 from gitops_rollout.cluster.observe.replicas import pod_causes as causes
 from gitops_rollout.cluster.observe.replicas.disruptions import find_disruption_time, list_nodes
@@ -60,16 +60,18 @@ def summarize_pods(
     not_serving: Collection[str],
     components: Mapping[str, str] | None = None,
     evidence: PodEvidence = _NO_EVIDENCE,
+    surge: Collection[str] = (),
 ) -> PodHealth:
     """Summarize pods.
 
     `not_serving` holds the UIDs of those that are Ready but refuse requests, and `components` the component
-    of each pod by name.
+    of each pod by name. `surge` names the pods that the controller will delete by plan.
     """
     pods = list(pods)
     undisturbed = [pod for pod in pods if not find_disruption_time(pod)]
     running = [pod for pod in undisturbed if at(pod, "metadata", "deletionTimestamp") is None]
-    ready = [pod for pod in running if is_ready(pod) and at(pod, "metadata", "uid") not in not_serving]
+    serving = [pod for pod in running if is_ready(pod) and at(pod, "metadata", "uid") not in not_serving]
+    ready = [pod for pod in serving if name_of(pod) not in surge]
     # The status of a pod that is being deleted may no longer show its failure.
     remaining = set(map(_uid_of, running))
     deleted = {_uid_of(pod): pod for pod in evidence.failed if _uid_of(pod) not in remaining}
@@ -78,11 +80,14 @@ def summarize_pods(
         *((pod, True) for pod in deleted.values()),
     ]
     described = (_as_starting(pod, components or {}, evidence, is_deleted=gone) for pod, gone in unready)
-    starting = tuple(sorted(filter(None, described), key=lambda pod: (pod.created, pod.name)))
+    # A surge pod that is deleted while it loads has not been replaced.
+    followed = (pod for pod in described if pod is not None and (pod.crash or pod.name not in surge))
+    starting = tuple(sorted(followed, key=lambda pod: (pod.created, pod.name)))
     pending = [pod for pod in running if at(pod, "status", "phase") == "Pending"]
     return PodHealth(
         ready=len(ready),
         ready_at=max(map(readiness_changed, ready), default=""),
+        surge_ready_at=max((readiness_changed(pod) for pod in serving if name_of(pod) in surge), default=""),
         restarts=tuple(restarts for pod in running for restarts in _restarts(pod, evidence)),
         starting=starting,
         names=frozenset(text(at(pod, "metadata", "name")) for pod in pods),
@@ -221,6 +226,7 @@ def describe_pod(
         command,
         error,
         has_lost_readiness=_has_lost_readiness(pod),
+        is_surge=replica.is_surge,
     )
 
 

@@ -44,7 +44,7 @@ from gitops_rollout.planner.state.gate import DELETE, Gate
 from gitops_rollout.planner.state.inputs import PlanInput, Presence, PublishedPlanInput, PublishedState
 from gitops_rollout.planner.state.router_state import is_router_change
 from gitops_rollout.planner.state.timestamps import parse_timestamp
-from gitops_rollout.planner.strategies import pacing
+from gitops_rollout.planner.strategies import empty_steps, pacing
 from gitops_rollout.planner.strategies.live_ordinals import count_renumbered
 from gitops_rollout.planner.traffic import pool_lifecycle, rounds
 
@@ -84,6 +84,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
     return (
         protection.relieve_candidate(inputs, builder, move)
         or autoscaler.follow_group_count(inputs, builder, gate)
+        or empty_steps.record_lost_replicas(inputs, builder)
         or health.reject_unhealthy(inputs, builder)
         or checks.reject_on_failed_check(inputs, builder)
         or checks.reject_on_timed_out_check(inputs, builder, _overdue_facts(inputs, builder, gate))

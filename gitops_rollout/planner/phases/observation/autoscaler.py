@@ -21,7 +21,7 @@ from gitops_rollout.planner.state.facts import LIVE, Fact, FactType, Observation
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedPlanInput
 from gitops_rollout.planner.state.kept_fields import Limits
-from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.model import Health, State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies import autoscaling, graphs, own_sizes
 from gitops_rollout.planner.strategies.registry import strategy_of
@@ -69,6 +69,8 @@ def follow_group_count(inputs: PlanInput, builder: PlanBuilder, gate: Gate | Non
     if not recorded_groups or not counted_groups or builder.state.offered is None:
         return None
     recounted = builder.with_published(groups=counted_groups)
+    if not live_groups.updated_share(recounted.state) and _had_replica(inputs, builder):
+        recounted = recounted.with_published(vacated=(WHOLE,))
     lowered = _lower_excess_traffic(recounted)
     if lowered is not None:
         return lowered
@@ -83,6 +85,16 @@ def follow_group_count(inputs: PlanInput, builder: PlanBuilder, gate: Gate | Non
         is_traffic_gate = gate is not None and gate.weight is not None
         is_needed = old_share != new_share and (is_first_count or is_traffic_gate)
     return recounted if is_needed else None
+
+
+def _had_replica(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether the step has had a group. A workload that began it with a single one skips it."""
+    state, pods = builder.state, inputs.observation.pods
+    if not builder.rolling_out or not live_groups.rounds_up(state) or not live_groups.updated_share(state):
+        return False
+    health = state.health or Health()
+    has_left_traces = health.readyPods or health.watched or health.waitingSince or (pods and pods.names)
+    return state.published.groups != live_groups.UNCOUNTED or bool(has_left_traces)
 
 
 def _count_live_groups(observation: Observation) -> int:

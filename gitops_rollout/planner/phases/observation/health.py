@@ -15,8 +15,9 @@ Its `Health` record holds:
 - `nodes` and `disruptedAt`: the evidence for telling that the cluster took a pod away.
 - `blockedSince`: since when a pod cannot start (see `start_errors.py`).
 
-An interruption is the loss of a ready pod after all replicas have served. Scaling is none, and neither is a
-drained or lost node or a preemption, after which the new pod has a whole deadline to start.
+An interruption is the loss of a ready pod after all replicas have served. Scaling and the end of a surge are
+none, and neither is a drained or lost node or a preemption, after which the new pod has a whole deadline to
+start.
 
 Retries of an init container stop counting once it succeeds. Once a step serves, an autoscaler's pending pod,
 or a failing pod that is shared with stable, only holds the rollout.
@@ -36,6 +37,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.planner.phases.observation import start_errors
 from gitops_rollout.planner.phases.observation.replacements import describe_watched, watch_pods
 from gitops_rollout.planner.phases.waking import is_parked
+from gitops_rollout.planner.state import live_groups
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.clocks import last_progress
 from gitops_rollout.planner.state.facts import (
@@ -87,6 +89,8 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     counts = inputs.kind.counts(builder.state.accepted.controls)
     if not any(counts.values()) or is_parked(inputs, builder, builder.state):
         health = replace(health, notServingSince=None)  # scaled to zero on purpose
+    elif _has_no_replica(inputs, builder):
+        health = replace(health, notServingSince=None, readyPods=0, watched=())
     elif serving is Answer.YES:
         health = replace(_record_serving(inputs, builder, health), watched=())
     elif serving is Answer.NO:
@@ -102,6 +106,14 @@ def record_health(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         disrupted_at = max(health.disruptedAt, pods.disrupted_at, lost_at)
         health = replace(health, nodes=pods.nodes, disruptedAt=disrupted_at)
     return builder.with_state(health=health)
+
+
+def _has_no_replica(inputs: PlanInput, builder: PlanBuilder) -> bool:
+    """Return whether scaling has left the step empty. An autoscaler's count may be unrecorded yet."""
+    state = builder.state
+    desired = inputs.observation.desired_replicas.get(state.candidate or "")
+    is_scaled_away = bool(state.published.groups and desired and not any(desired.values()))
+    return is_scaled_away or live_groups.is_step_empty(state)
 
 
 def _is_disrupted(inputs: PlanInput, health: Health) -> bool:
@@ -203,12 +215,14 @@ def _record_not_serving(inputs: PlanInput, builder: PlanBuilder, health: Health)
         return replace(_add_interruption(inputs, health), notServingSince=now)
     if not _is_overdue(inputs, builder, health):
         return health
-    if pods is not None and pods.ready > health.readyPods:
+    if pods is not None and (pods.ready > health.readyPods or pods.surge_ready_at > health.notServingSince):
         # A step of many replicas may outlast the deadline. Each additional ready pod is progress, so the
-        # deadline restarts when the newest became Ready. That time is the cluster's: min() keeps it out of
-        # the future, and max() keeps the deadline from moving earlier.
-        since = max(health.notServingSince, min(pods.ready_at, now))
-        return replace(health, notServingSince=since, readyPods=pods.ready)
+        # deadline restarts when the newest became Ready. So is a surge pod, after which the one that stays
+        # begins to load. That time is the cluster's: min() keeps it out of the future, and max() keeps the
+        # deadline from moving earlier.
+        newest = max(pods.ready_at if pods.ready > health.readyPods else "", pods.surge_ready_at)
+        since = max(health.notServingSince, min(newest, now))
+        return replace(health, notServingSince=since, readyPods=max(pods.ready, health.readyPods))
     # After a quota has refused a pod, its controller may wait a quarter of an hour before it tries again.
     # A step may also have been applied late while the service was down.
     created = _find_first_creation(inputs, builder, health)

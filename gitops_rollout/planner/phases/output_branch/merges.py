@@ -319,8 +319,9 @@ def _apply_step_gate(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) 
     if weight > (state.published.weight or 0):
         builder = builder.with_published(step=gate.step)
         return publish_traffic(builder, weight, header=route_gates.keeps_header(inputs.kind, builder.state))
-    if pacing.is_later_round(state, gate) or (not strategy.one_object and state.published.step == gate.step):
-        return builder  # a further round of a step whose traffic has begun to move
+    is_continued = pacing.is_later_round(state, gate) or rounds.rounds_step_up(state, gate)
+    if is_continued or (not strategy.one_object and state.published.step == gate.step):
+        return builder  # a further round of the published step
     bounds = replica_bounds(inputs.kind, builder.history, state)
     reached = step_reached(inputs.kind, state, bounds, gate.undivided)
     if reached is None and not strategy.one_object and manages_routers(state):

@@ -30,6 +30,7 @@ from gitops_rollout.planner.state.partition_math import (
     lowest_partition,
 )
 from gitops_rollout.planner.state.phase import RolloutPhase
+from gitops_rollout.planner.strategies.empty_steps import partition_for_one_replica
 from gitops_rollout.planner.traffic import route_gates
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import History
@@ -78,12 +79,14 @@ class OrdinalGates:
         return build_step_gate(self.history, self.state, stage.step, partition, self.bounds)
 
     def _round_up_gate(self) -> Gate | None:
-        """Return the gate that gives one group to a step whose percentage updates none."""
-        step = current_step(self.kind, self.state)
-        partition = self.bounds.clamp(live_groups.partition_for_one_group(self.state))
-        if step is None or not is_lower(partition, self.state.partition or {}):
+        """Return the gate that gives one replica to a step that has none."""
+        step, current = current_step(self.kind, self.state), self.state.partition or {}
+        partition = self.bounds.clamp(partition_for_one_replica(self.state, self.bounds))
+        if step is None or not is_lower(partition, current):
             return None
-        return build_step_gate(self.history, self.state, step, partition, self.bounds)
+        return build_step_gate(
+            self.history, self.state, step, lowest_partition(current, partition), self.bounds
+        )
 
     def _rest_of_step_gate(self) -> Gate | None:
         """Return the gate for the remaining rounds of the published step."""

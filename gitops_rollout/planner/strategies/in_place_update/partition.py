@@ -15,6 +15,7 @@ from gitops_rollout.planner.state.model import Published
 from gitops_rollout.planner.state.partition_math import lowest_partition
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.bounds import replica_bounds
+from gitops_rollout.planner.strategies.empty_steps import forget_filled
 
 
 def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: bool) -> PlanBuilder:
@@ -30,7 +31,7 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
     if state.candidate is None:
         return builder.with_state(published=Published())
     if not builder.rolling_out:
-        builder = builder.with_published(goal=None)
+        builder = builder.with_published(goal=None, vacated=())
     if builder.rolling_back:
         return revert_shared_object(inputs, builder)
     bounds = replica_bounds(inputs.kind, builder.history, state)
@@ -42,4 +43,4 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
         current = lowest_partition(current, bounds.lowest_allowed)
         if bounds.is_scaled_to_zero and state.published.weight == 100 and not state.published.diverted:
             current = lowest_partition(current, bounds.floors)  # stable's last replica is gone already
-    return builder.with_partition(current, lowest_partition(lowest, current))
+    return forget_filled(builder.with_partition(current, lowest_partition(lowest, current)), bounds)

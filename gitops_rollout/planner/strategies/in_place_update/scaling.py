@@ -24,6 +24,7 @@ from gitops_rollout.planner.state.partition_math import (
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.router_state import is_stable_unbound
 from gitops_rollout.planner.strategies.bounds import replica_bounds
+from gitops_rollout.planner.strategies.empty_steps import record_scale_down
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.planner.traffic.routing import ReplicaSplit
 from gitops_rollout.workloads.protocol import Kind
@@ -151,7 +152,7 @@ def rescale_ordinals(
                 "to roll back, run `gitops-rollout abort`",
             )
         partition = raised
-    return builder.with_partition(partition, state.lowest_partition or partition)
+    return record_scale_down(builder.with_partition(partition, state.lowest_partition or partition), after)
 
 
 def _expose_surplus(

@@ -182,7 +182,9 @@ class ApiView:
         placed = self.world.scheduler.partly_placed.get(pod.uid)
         for member in self.world.controller.members(pod):
             own_status = replace(status, is_pending=False) if placed and member in placed.members else status
-            yield self._render_pod(member, pod.uid, own_status, {"annotations": annotations})
+            yield self._render_pod(
+                member, pod.uid, own_status, {"annotations": {**annotations, **member.annotations}}
+            )
 
     def _render_terminating_pods(self, labels: Mapping[str, str], running: list[Object]) -> Iterator[Object]:
         """Yield the deleted pods that still hold GPUs, unless a successor has taken their name."""

@@ -8,7 +8,8 @@ The versions of Kthena treat ordinals and the partition differently:
   is created from the current revision, and one at or above it from the update revision. Raising the partition
   reverts no group. With no groups, the update revision becomes the current one.
 - v1.1 uses absolute ordinals too, but finds its current revision as `main` does. While outdated groups remain
-  at or above the partition, it keeps `maxSurge` more groups than desired.
+  at or above the partition, it keeps `maxSurge` more groups than desired. It deletes those once their
+  successors are ready. A scale-down ignores the partition.
 - `main` protects groups by their position in the list, and takes the revision that most groups run as the
   current one.
 - The releases create a replacement after the highest ordinal, but first fill every ordinal below the
@@ -34,7 +35,11 @@ from gitops_rollout.preview.simulate.controllers.protocol import (
     PodMember,
     count_down,
 )
-from gitops_rollout.preview.simulate.controllers.v1_1_updates import surge_of
+from gitops_rollout.preview.simulate.controllers.v1_1_updates import (
+    count_after_update,
+    list_retired,
+    surge_of,
+)
 from gitops_rollout.workloads.modelserving.int_or_percent import resolve_down, resolve_up
 from gitops_rollout.workloads.values import read_count
 
@@ -92,7 +97,11 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
             return groups_before != self.groups
         for ordinal, group in self.groups.items():
             self.groups[ordinal] = replace(group, ticks_to_ready=count_down(group.ticks_to_ready))
+        replicas = self._desired.replicas
+        # A scale-up makes regular groups of the surge.
+        self.surge &= {group.uid for ordinal, group in self.groups.items() if ordinal >= replicas}
         if self._scale(self._with_surge(self._desired)):
+            self._retire_surge(self._desired)
             self._roll(self._desired)
             self._update_current_revision(self._desired)
         self._forget_recovered()
@@ -197,11 +206,26 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
 
     def _with_surge(self, desired: DesiredGroups) -> DesiredGroups:
         """Return the desired state with the extra groups that an unfinished update keeps."""
-        is_updating = desired.surge and any(
+        if self._is_updating(desired):
+            return replace(desired, replicas=desired.replicas + desired.surge)
+        count = count_after_update(desired.replicas, desired.surge, len(self.groups), len(self._list_surge()))
+        return replace(desired, replicas=count)
+
+    def _is_updating(self, desired: DesiredGroups) -> bool:
+        return any(
             ordinal >= desired.partition and group.revision != desired.update_revision
             for ordinal, group in self.groups.items()
         )
-        return replace(desired, replicas=desired.replicas + desired.surge) if is_updating else desired
+
+    def _list_surge(self) -> list[int]:
+        return [ordinal for ordinal, group in sorted(self.groups.items()) if group.uid in self.surge]
+
+    def _retire_surge(self, desired: DesiredGroups) -> None:
+        if self.surge and not self._is_updating(desired):
+            ready = sum(not group.seems_unready for group in self.groups.values())
+            marked = {ordinal: not self.groups[ordinal].seems_unready for ordinal in self._list_surge()}
+            for ordinal in list_retired(marked, ready - (desired.replicas - desired.max_unavailable)):
+                self._delete(ordinal, DeathCause.SCALED)
 
     def _scale(self, desired: DesiredGroups) -> bool:
         """Create missing groups and delete surplus ones. Return False if the controller is wedged."""
@@ -245,12 +269,14 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         for role in template.labels:
             self._remember_template(made_from, role, template)
         self.groups[ordinal] = Group(revision, made_from, self._next_uid, self.startup_ticks)
+        if desired.surge and self._desired is not None and ordinal >= self._desired.replicas:
+            self.surge |= {self._next_uid}
         self._next_uid += 1
         return True
 
     def _shrink(self, desired: DesiredGroups) -> bool:
         """Delete surplus groups: unprotected ones first, then unready ones, then the highest ordinals."""
-        protected = self._protected_ordinals(desired)
+        protected = self._protected_ordinals(desired) if self.version.scale_down_protects else frozenset()
         worst_last = sorted(
             self.groups,
             key=lambda ordinal: (ordinal not in protected, self.groups[ordinal].seems_unready, ordinal),

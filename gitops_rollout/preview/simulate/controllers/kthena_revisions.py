@@ -107,6 +107,8 @@ class KthenaController[Position, Desired]:
     """Whether the last reconciliation stopped at a ControllerRevision that it could not overwrite."""
     strays: frozenset[int] = frozenset()
     """The UIDs of pods re-created from the live template because their own revision had been dropped."""
+    surge: frozenset[int] = frozenset()
+    """The UIDs of the replicas that v1.1 has created beyond the desired ordinals, and marks for deletion."""
     upgrades: int = 0
     """The number of upgrades that changed the hash function."""
     _dead: dict[Position, str] = field(default_factory=dict)
@@ -205,7 +207,10 @@ class KthenaController[Position, Desired]:
             template = at(role, "workerTemplate" if index else "entryTemplate")
             labels = mapping(at(template, "metadata", "labels")) if index else self.labels(pod)
             yield PodMember(
-                f"{group_name}-{role_id}-{index}", {**added, **labels}, mapping(at(template, "spec"))
+                f"{group_name}-{role_id}-{index}",
+                {**added, **labels},
+                mapping(at(template, "spec")),
+                annotations={f"{_LABELS}/surge": "true"} if pod.uid in self.surge else {},
             )
 
     def _revision_name(self, roles: Iterable[Json], plugins: Json) -> str:

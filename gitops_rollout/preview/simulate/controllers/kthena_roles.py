@@ -34,7 +34,11 @@ from gitops_rollout.preview.simulate.controllers.protocol import (
     PodMember,
     count_down,
 )
-from gitops_rollout.preview.simulate.controllers.v1_1_updates import surge_of
+from gitops_rollout.preview.simulate.controllers.v1_1_updates import (
+    count_after_update,
+    list_retired,
+    surge_of,
+)
 from gitops_rollout.workloads.modelserving.int_or_percent import resolve_down, resolve_up
 from gitops_rollout.workloads.modelserving.schema import DEFAULT_MAX_UNAVAILABLE, DEFAULT_REPLICAS
 
@@ -205,12 +209,35 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
 
     def _count_with_surge(self, group: int, name: str, role: DesiredRole) -> int:
         """Return how many instances a role keeps in a group, with the extra ones of an unfinished update."""
-        is_updating = role.surge and any(
+        if not (role.surge or self.surge):
+            return role.replicas
+        members = self._positions(group, name)
+        if self._is_updating(role, members):
+            return role.replicas + role.surge
+        return count_after_update(
+            role.replicas, role.surge, len(members), len(self._list_surge(role, members))
+        )
+
+    def _is_updating(self, role: DesiredRole, members: list[InstancePosition]) -> bool:
+        return any(
             position[2] >= role.partition
             and self.instances[position].template.revision != role.update_template.revision
-            for position in self._positions(group, name)
+            for position in members
         )
-        return role.replicas + (role.surge if is_updating else 0)
+
+    def _list_surge(self, role: DesiredRole, members: list[InstancePosition]) -> list[InstancePosition]:
+        """Return the marked instances. A scale-up makes regular ones of them."""
+        self.surge -= {self.instances[position].uid for position in members if position[2] < role.replicas}
+        return [position for position in members if self.instances[position].uid in self.surge]
+
+    def _retire_surge(self, role: DesiredRole, members: list[InstancePosition]) -> None:
+        if self.surge and not self._is_updating(role, members):
+            is_ready = {position: not self.instances[position].ticks_to_ready for position in members}
+            marked = {position: is_ready[position] for position in self._list_surge(role, members)}
+            for position in list_retired(
+                marked, sum(is_ready.values()) - role.replicas + role.max_unavailable
+            ):
+                self._delete(position, DeathCause.SCALED)
 
     def _role_template(self, source: GroupTemplate, name: str, live: GroupTemplate) -> InstanceTemplate:
         """Return a role's template in `source`. Versions that do not record plugins use those of `live`."""
@@ -245,7 +272,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
                 worst_last = sorted(
                     members,
                     key=lambda position: (
-                        position[2] >= role.partition,
+                        self.version.scale_down_protects and position[2] >= role.partition,
                         self.instances[position].ticks_to_ready > 0,
                         position,
                     ),
@@ -288,6 +315,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
                     self.instances[group, name, ordinal] = Instance(
                         template, self._next_uid, self.startup_ticks
                     )
+                    self.surge |= {self._next_uid} if ordinal >= role.replicas else set()
                     self._next_uid += 1
 
     def _protected_template(self, desired: DesiredRoles, group: int, name: str) -> InstanceTemplate:
@@ -320,6 +348,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
         if not self.version.roles_come_back and self.revisions[group] == desired.update_revision:
             return
         for name, role in desired.roles.items():
+            self._retire_surge(role, self._positions(group, name))
             self._roll(role, self._positions(group, name))
         if all(
             instance.template.revision == desired.roles[role_name].update_template.revision

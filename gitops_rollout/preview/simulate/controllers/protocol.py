@@ -5,7 +5,7 @@ simulator sees Kthena and Dynamo only through `SimulatedController`.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
@@ -50,6 +50,7 @@ class PodMember:
     spec: Object
     replica_set: str = ""
     """The name of the ReplicaSet that owns it, if one does."""
+    annotations: Mapping[str, str] = field(default_factory=dict)
 
 
 class DeathCause(StrEnum):

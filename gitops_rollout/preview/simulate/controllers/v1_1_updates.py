@@ -4,7 +4,7 @@ They are written independently of the validation and rendering code, which they 
 simulated as a replacement at the same ordinal, which costs the same availability.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from fractions import Fraction
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
@@ -62,3 +62,16 @@ def _are_proportional(manifest: Object) -> bool:
         for partition, count in sizes
         for other_partition, other_count in sizes
     )
+
+
+def count_after_update(replicas: int, max_surge: int, current: int, marked: int) -> int:
+    """Return the replicas to keep once none is outdated. The surge stays until it is retired."""
+    is_scaled_down = current - marked > replicas
+    return replicas if is_scaled_down else min(replicas + marked, max(replicas + max_surge, current))
+
+
+def list_retired[Position](marked: Mapping[Position, bool], spare_ready: int) -> Iterator[Position]:
+    """Yield the surge replicas to delete, given their readiness and how many ready replicas can be spared."""
+    ready = [position for position, is_ready in marked.items() if is_ready]
+    yield from (position for position in marked if position not in ready)
+    yield from ready[::-1][: max(0, spare_ready)]

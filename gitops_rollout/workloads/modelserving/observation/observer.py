@@ -64,9 +64,10 @@ class ServingObserver(WorkloadObserver):
         pattern = rf"(.+-\d+)-({re.escape(role)}-\d+)-\d+"
         if named := re.fullmatch(pattern, as_string(at(pod, "metadata", "name"))):
             group, instance = named.groups()
+        is_surge = bool(at(pod, "metadata", "annotations", f"{LABEL_DOMAIN}/surge"))
         if _rolls_by_role(published):
-            return PodMembership(role, f"{group}/{instance}", _ordinal(instance), group)
-        return PodMembership(role, group, _ordinal(group))
+            return PodMembership(role, f"{group}/{instance}", _ordinal(instance), group, is_surge)
+        return PodMembership(role, group, _ordinal(group), is_surge=is_surge)
 
     def desired_replicas(self, published: Object, live: Object) -> Mapping[str, DesiredReplicas]:
         written = at(published, "spec", "replicas")

@@ -92,14 +92,24 @@ def test_scaling_up_creates_new_replicas_on_stable(steps_taken: tuple[str, ...])
     assert "CANDIDATE_UNPINNED" in stage.codes
 
 
-@pytest.mark.parametrize(("replicas", "partition", "gate"), [(2, 3, "50pct"), (1, 3, "100pct")])
-def test_scaling_down_keeps_the_partition_and_recomputes_the_steps(
-    replicas: int, partition: int, gate: str
-) -> None:
+@pytest.mark.parametrize("replicas", [3, 2])
+def test_a_step_whose_canary_is_scaled_away_is_offered_again_with_one_replica(replicas):
     stage = rolling("1").source(groups(B, replicas)).settle()
-    assert stage.partition == partition
-    assert stage.gate is not None
-    assert stage.gate.step == gate
+    assert (stage.partition, stage.gate.step, stage.gate.partition) == (3, "1", {"*": replicas - 1})
+    stage.merge().settle()
+    assert stage.in_force[2] == "1"
+    assert stage.gate.step == ("50pct" if replicas == 3 else "100pct")
+
+
+def test_no_gate_opens_once_scaling_has_left_only_a_replica_of_stable():
+    stage = rolling("1").source(groups(B, 1)).settle()
+    assert (stage.partition, stage.gate) == (3, None)
+    assert "scaling has left it none" in stage.last.plan.hold.message
+
+
+def test_scaling_down_keeps_the_partition_while_a_replica_of_the_candidate_stays():
+    stage = rolling("1", "50pct").source(groups(B, 3)).settle()
+    assert (stage.partition, stage.gate.step) == (2, "100pct")
 
 
 @pytest.mark.parametrize("replicas", [2, 6])

@@ -208,3 +208,14 @@ def may_lose_pods(world: World) -> bool:
     faults = world.faults
     loses_pods = faults.pod_fault_rates or faults.pod_deaths or world.evictions
     return bool(loses_pods or faults.router_restarts or faults.flapping)
+
+
+def record_service(ledger: Ledger, snapshot: JudgedSnapshot) -> Ledger:
+    """Record that the candidate serves in the published step. A merge starts the next step's pods."""
+    state, head = snapshot.state, snapshot.head
+    if state is None or head is None or head.has_merged_gate or not snapshot.can_serve(state.candidate):
+        return ledger
+    step = state.attempt, state.published.step
+    return (
+        ledger if step in ledger.served_steps else replace(ledger, served_steps=ledger.served_steps | {step})
+    )

@@ -317,6 +317,12 @@ INVARIANTS = (
         excuses=(Excuse.OUTDATED_STATE, Excuse.REWOUND),
     ),
     Invariant(
+        "step-is-served",
+        "a step is proven only by pods of the candidate that served in it",
+        step_check=step_checks.step_is_served,
+        needs_careful_users=True,
+    ),
+    Invariant(
         "stable-is-all-that-runs",
         "no pod of another revision is left when a revision becomes stable",
         step_check=step_checks.stable_is_all_that_runs,

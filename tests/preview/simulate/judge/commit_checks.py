@@ -376,7 +376,7 @@ def partition_falls_by_merge(change: CommitChange) -> str:
     ends = old.candidate != new.candidate or everything_approved(change.kind, old) or new.offered is None
     if ends or _is_automatic_advance(change, old, new) or _gives_step_one_group(change, old, new):
         return ""
-    if _is_round_of_step(change, old, new):
+    if _is_round_of_step(change, old, new) or _refills_step(change, old, new):
         return ""
     # A partition at or above the replica count protects all replicas, whatever its value.
     counts = change.kind.counts(new.accepted.controls)
@@ -402,6 +402,15 @@ def _is_round_of_step(change: CommitChange, old: State, new: State) -> bool:
         counts[name] - kept <= step.replicas.count_out_of(counts[name])
         for name, kept in (new.partition or {}).items()
         if name in counts
+    )
+
+
+def _refills_step(change: CommitChange, old: State, new: State) -> bool:
+    """Return whether an approved step whose partition updated no replica now updates exactly one."""
+    counts, before = change.kind.counts(new.accepted.controls), old.partition or {}
+    return old.published.step == new.published.step is not None and all(
+        kept == before.get(name) or before.get(name, 0) > kept == counts.get(name, 0) - 1 > 0
+        for name, kept in (new.partition or {}).items()
     )
 
 

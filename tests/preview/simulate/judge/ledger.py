@@ -67,6 +67,8 @@ class Ledger:
     """Whether the candidate got all traffic because a fault kept stable from serving."""
     load: int = 0
     """The replicas that all traffic needs, where a scaler follows that. 0 means those of the old spec."""
+    served_steps: frozenset[tuple[int, str | None]] = frozenset()
+    """The attempts and steps in which the candidate has had a ready replica of every component."""
     emergency_stop: EmergencyStop | None = None
     """The last one that rejected a candidate, with the traffic that it left."""
 

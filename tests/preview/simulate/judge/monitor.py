@@ -17,6 +17,7 @@ from tests.preview.simulate.judge import (
     pass_checks,
     shortfall,
 )
+from tests.preview.simulate.judge.bookkeeping import record_service
 from tests.preview.simulate.judge.commit_checks import CommitChange
 from tests.preview.simulate.judge.coverage import Coverage
 from tests.preview.simulate.judge.definition import Violation
@@ -203,6 +204,7 @@ class Judge(Monitor):
         self.report(violation for key, violation in violations.items() if key not in self._reported)
         self._reported = frozenset(violations)
         self._expire_excuses(world)
+        self.ledger = record_service(self.ledger, world.snapshot)
 
     def _expire_excuses(self, world):
         snapshot = world.snapshot

@@ -153,6 +153,8 @@ def gate_opens_after_soak(service: SimulatedService) -> str:
         return ""
     if plan.gate.step in (step.name, merged) and plan.state.since.began:
         return ""  # a further round under `maxSurge`, before the step's soak
+    if plan.gate.step == step.name and plan.state.published.vacated:
+        return ""  # it replaces the replica that scaling removed, and the soak then starts again
     soak = step.shortest_soak if plan.state.since.clearSeconds else step.soak
     early = (
         parse_timestamp(proven) + timedelta(seconds=soak + plan.state.since.pausedSeconds)

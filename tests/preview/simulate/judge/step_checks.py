@@ -12,7 +12,7 @@ from datetime import timedelta
 from fractions import Fraction
 from math import ceil
 
-from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.planner.state.abort import RESTORING_STEP
 from gitops_rollout.planner.state.gate import changes_counts
@@ -389,3 +389,24 @@ def workers_are_of_one_revision(_before: JudgedSnapshot, after: JudgedSnapshot) 
                     f"{reach.router.component} of {reach.router.graph} discovers workers of several revisions"
                 )
     return ""
+
+
+def step_is_served(before: JudgedSnapshot, after: JudgedSnapshot) -> str:
+    """Check that a rollout leaves a step only after the candidate's pods have served in it.
+
+    A command may skip a step. So does an autoscaled workload whose step could not be given a group.
+    """
+    old, new = before.state, after.state
+    if old is None or new is None or old.phase is not RolloutPhase.ROLLING_OUT or old.attempt != new.attempt:
+        return ""
+    order = [step.name for step in old.accepted.parsed_policy.steps]
+    left, reached = old.published.step, new.published.step
+    advances = left in order and reached in order and order.index(reached) > order.index(left)
+    if not (advances or new.stable == old.candidate) or (old.attempt, left) in after.ledger.served_steps:
+        return ""
+    is_commanded = any(state.promoted or state.immediate for state in (old, new))
+    is_observed = old.accepted.parsed_policy.proof is Proof.CLUSTER
+    cannot_split = old.published.groups and not old.published.vacated
+    if is_commanded or old.lostStable or (cannot_split and (old.published.groups == 1 or not is_observed)):
+        return ""
+    return f"no pod of {old.candidate} has served in step {left}"
