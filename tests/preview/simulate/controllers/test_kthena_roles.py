@@ -160,6 +160,13 @@ def test_partition_left_by_a_third_revision_ends_with_the_rollout() -> None:
     assert run("decode", "some", 4).world.monitor.violations == []
 
 
+@pytest.mark.xfail(
+    strict=True, reason="role by role, a commit with fewer groups does not wait for stable's drain"
+)
+def test_groups_are_not_removed_while_their_requests_drain():
+    assert run("routed", FAULTS["people"], 159731113).world.monitor.violations == []
+
+
 @pytest.mark.parametrize("group", FAULTS)
 @given(name=st.sampled_from([*ROLE_SCENARIOS]), seed=st.integers(0, 2**32))
 @drawn(3)

@@ -499,7 +499,8 @@ def scaling_adds_to_stable(change: CommitChange) -> str:
     if old.published.step == new.published.step and everything_approved(change.kind, new):
         return ""
     before, after = (change.kind.counts(state.accepted.controls) for state in (old, new))
-    for name in before.keys() & after.keys():
+    # A component without a partition is the same in both revisions.
+    for name in before.keys() & after.keys() & {*(old.partition or {}), *(new.partition or {})}:
         on_candidate_before = before[name] - (old.partition or {}).get(name, 0)
         on_candidate = after[name] - (new.partition or {}).get(name, 0)
         if after[name] > before[name] and max(0, on_candidate) > max(0, on_candidate_before):
