@@ -58,6 +58,8 @@ class ControllerGuarantees:
     """Set if an object that a rollout scales down may be unable to grow again."""
     min_replicas: Thresholds = field(default_factory=dict)
     """The fewest replicas that the cluster accepts for a component that has any, where that is above 1."""
+    needs_pod_history: bool = False
+    """Whether the controller replaces only pods for whose revision it has a ControllerRevision."""
     autoscaling_risk: str = ""
     """Why the cluster may refuse the object if an autoscaler owns its count. Empty if any count is fine."""
 

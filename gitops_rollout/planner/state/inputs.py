@@ -144,6 +144,8 @@ class Desired:
     """The Services that follow the rollout after this plan; None to keep the recorded ones."""
     pod_selector: dict[str, str] | None = None
     """The adopted object's `Graph.podSelector`; None to keep the recorded one."""
+    adopted_label: dict[str, str] | None = None
+    """The value for `Routed.adoptedLabel`; None to keep the recorded one."""
     candidate_count: int | None = None
     """The candidate's `Graph.liveCount`; None to keep the recorded one."""
     is_released: bool = False

@@ -173,6 +173,8 @@ class Routed:
     """At the stage `beside`, the user's routes that were taken over before another was added."""
     services: tuple[FollowedService, ...] = ()
     """The Services whose selectors follow the rollout. A controller's Service outlasts any route."""
+    adoptedLabel: dict[str, str] | None = None  # noqa: N815
+    """The controller's label of the adopted pods, read from the cluster. It stands in for `adopt`."""
 
     def has_replaced(self, name: str) -> bool:
         """Return whether a generated route has taken over from the user's route of this name."""

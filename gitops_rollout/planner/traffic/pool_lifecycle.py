@@ -31,6 +31,7 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Publish a pool for each revision that may get traffic, and retire all other pools."""
     if inputs.desired.route_obstructed:  # a user's file is in the place of the route
         return builder
+    builder = _record_adopted_label(inputs, builder)
     builder = _accept_ungated_changes(_keep_published_port(inputs, _accept_service_route(builder)))
     builder = _accept_server_change(_accept_same_pools(inputs, builder))
     routed = builder.state.routed or Routed()
@@ -38,15 +39,13 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     published = (builder.previous and builder.previous.routed) or routed
     needed: list[Pool] = []
     for gateway, revision in _needed_pools(inputs, builder):
+        is_serving = gateway is routed.route and not needed  # stable's pool in the published route
+        build = routing.build_published_pool if is_serving else routing.build_revision_pool
         try:
-            pool = routing.build_revision_pool(
-                inputs.kind, inputs.key, builder.state, builder.history[revision], gateway
-            )
+            pool = build(inputs.kind, inputs.key, builder.state, builder.history[revision], gateway)
         except NoPool as error:
             builder = builder.note("TRAFFIC_REFUSED", str(error))
             continue
-        if routed.route is not None and not needed:  # stable's pool in the published route
-            pool = routing.keep_serving_pool(builder.state, pool)
         others = (other for other in published.known_pools if other.selector != pool.selector)
         pool = with_unique_name(pool, (*needed, *routed.known_pools, *others))
         if pool not in needed:
@@ -63,6 +62,18 @@ def update_pools(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     removed = tuple(pool for pool in routed.removed if pool.name not in names)
     return _store_routed(
         builder, replace(routed, pools=tuple(needed), retiring=tuple(unneeded), removed=removed)
+    )
+
+
+def _record_adopted_label(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Record the label that was read from the cluster, for as long as a route in one object may need it."""
+    routed = builder.state.routed or Routed()
+    is_needed = routing.may_need_adopted_label(inputs.kind, builder.state)
+    label = (inputs.desired.adopted_label or routed.adoptedLabel) if is_needed else None
+    return (
+        builder
+        if label == routed.adoptedLabel
+        else _store_routed(builder, replace(routed, adoptedLabel=label))
     )
 
 

@@ -45,9 +45,18 @@ _TARGET_PORTS = "targetPorts"
 def wanted_route(state: State) -> Gateway | None:
     """Return the route configuration of the accepted policy."""
     gateway = state.accepted.parsed_policy.gateway
-    return (
-        adjust_wanted_route(state, gateway.activate(published_route(state))) if gateway is not None else None
-    )
+    if gateway is None:
+        return None
+    if gateway.adopt is None and state.routed is not None and state.routed.adoptedLabel:
+        (label,) = state.routed.adoptedLabel.items()
+        gateway = replace(gateway, adopt=label)
+    return adjust_wanted_route(state, gateway.activate(published_route(state)))
+
+
+def may_need_adopted_label(kind: Kind, state: State) -> bool:
+    """Return whether the policy wants pools within one object, and names no label of adopted pods."""
+    gateway = state.accepted.parsed_policy.gateway
+    return gateway is not None and gateway.adopt is None and not strategy_traits(kind).object_per_revision
 
 
 def wants_service_route(state: State) -> bool:
@@ -272,20 +281,30 @@ def published_pool(
     if state.routed is None or gateway is None or recorded is None:
         return None
     try:
-        needed = build_revision_pool(kind, key, state, recorded, gateway)
+        needed = build_published_pool(kind, key, state, recorded, gateway)
     except NoPool:
         return None
-    needed = keep_serving_pool(state, needed)
     return next((pool for pool in state.routed.pools if pool.same(needed)), None)
 
 
-def keep_serving_pool(state: State, needed: Pool) -> Pool:
-    """Return the pool of the previous strategy if it still serves at rest, or else `needed`.
+def build_published_pool(
+    kind: Kind, key: WorkloadKey, state: State, revision: Revision, gateway: Gateway
+) -> Pool:
+    """Build a revision's pool in the published route, but keep stable's of the previous strategy.
 
-    The route moves to the new pool only through `attach`, when its picker and its policies are live.
+    That pool serves until `attach` moves the route, when the new one's picker and policies are live. The
+    published settings may not even describe it any more.
     """
-    first = next(iter(state.routed.pools), needed) if state.routed and state.candidate is None else needed
-    return first if first.differs_by_strategy(needed) else needed
+    known = (*state.routed.pools, *state.routed.retiring) if state.routed and state.candidate is None else ()
+    recorded = [pool for pool in known if pool.revision == revision.id == state.stable]
+    try:
+        needed = build_revision_pool(kind, key, state, revision, gateway)
+    except NoPool:
+        if not recorded:
+            raise
+        return min(recorded, key=lambda pool: len(pool.selector))
+    is_switching = recorded and recorded[0] is known[0] and known[0].differs_by_strategy(needed)
+    return known[0] if is_switching else needed
 
 
 def why_traffic_refused(kind: Kind, history: History, state: State) -> str:

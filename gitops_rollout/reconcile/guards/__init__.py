@@ -11,6 +11,7 @@ protocols in `surroundings`.
 - `running_revisions` keeps the records of revisions that pods still run.
 - `dry_run` holds a step that the API server refuses.
 - `uncounted_groups` holds routed steps in place whose autoscaled groups no cluster shows.
+- `unrecorded_pods` holds an update in place of pods that Kthena has no record of.
 - `smaller_workers` holds a rollout in one object whose planned workers would lose GPUs.
 - `count_guard` holds the gate `replicas` until the count has another owner.
 - `config_warning` warns that a rollout does not cover a workload's ConfigMaps.
@@ -27,6 +28,6 @@ protocols in `surroundings`.
   finds the revisions that a user's own route reaches.
 - Without Git: `outage` judges a rollout from the last known commit, and `live_changes` selects the part of an
   abort that may reach the cluster. `stop_marks` records that abort afterwards.
-- Deployments: `adopted_pods` tells an adopted object's pods from its successor's.
+- Adoption: `adopted_pods` tells adopted pods from their successors.
 - Deferred edits: `deferred_edits` records the fields of other objects that a revision still needs.
 """

@@ -1,11 +1,13 @@
-"""Keep an adopted object apart from the revision that starts beside it.
+"""Keep adopted pods, which lack our revision label, apart from the revision that starts beside them.
 
 A Deployment's own selector also matches the pods of its successors. Its pods differ only by a hash that the
 controller chooses, so that is read from the cluster for as long as both revisions exist. So is the
-candidate's replica count, because the autoscaler that sets it must not stay beside the user's.
+candidate's replica count, because the autoscaler that sets it must not stay beside the user's. In a
+ModelServing that is updated in place, Kthena's hash serves the same purpose.
 """
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from gitops_rollout.api.errors import ClusterUnavailable
@@ -13,6 +15,7 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.api.workload import WHOLE
+from gitops_rollout.cluster.observe.fields.drift import find_drift
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import TERMINAL_PHASES, is_ready
 from gitops_rollout.planner.plan import Plan
@@ -21,10 +24,13 @@ from gitops_rollout.planner.state.model import Graph, State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.graphs import read_replicas
 from gitops_rollout.planner.strategies.parallel import sizing
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader
 from gitops_rollout.workloads.observation.owner_label import OWNER_LABEL
+from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import REVISION_LABEL
+from gitops_rollout.workloads.revisions.record import Revision
 
 _NO_PODS = {"pod-template-hash": "none"}
 
@@ -59,6 +65,44 @@ def select_adopted_pods(
     return replace(planned, watches_cluster=True) if cluster and (state.has_route or candidate) else planned
 
 
+def label_adopted_pods(
+    cluster: ClusterReader | None, replan: Callable[..., Plan], inputs: PlanInput, precomputed: Plan | None
+) -> Plan:
+    """Return the plan with `Routed.adoptedLabel`. It is read once, before a candidate has pods."""
+    planned = replan(inputs, precomputed)
+    state = planned.state
+    kind, stable = inputs.kind.under(state.strategy), planned.history.get(state.stable)
+    route = routing.wanted_route(state)
+    if cluster is None or stable is None or route is None or route.adopt is not None or state.candidate:
+        return planned
+    if not routing.may_need_adopted_label(kind, state) or stable.injection.labels_for(route.component):
+        return planned
+    name, namespace = routing.object_name(state, stable.id) or inputs.key.name, inputs.key.namespace
+    metadata: Object = {"name": name, "namespace": namespace}
+    live = cluster.live({"apiVersion": kind.api_versions[0], "kind": kind.kind, "metadata": metadata})
+    label = None
+    with suppress(ClusterUnavailable):
+        if isinstance(live, dict) and _runs(kind, live, stable):
+            pods = cluster.pods(namespace, kind.observed.pods(name))
+            label = kind.observed.revision_label(live, [pod for pod in pods if _is_running(pod)])
+    if label is None:
+        return replace(planned, watches_cluster=True)
+    return replan(replace(inputs, desired=replace(inputs.desired, adopted_label=label)))
+
+
+def _runs(kind: Kind, live: Object, revision: Revision) -> bool:
+    """Return whether a live object has a revision's templates, apart from what webhooks have added."""
+    spec = kind.observed.read(live)
+    if spec is None:
+        return False
+    drift = find_drift({"spec": kind.canonical(revision.text)}, {"spec": kind.canonical(spec.text)})
+    return next(drift, None) is None
+
+
+def _is_running(pod: Object) -> bool:
+    return at(pod, "status", "phase") not in TERMINAL_PHASES and not at(pod, "metadata", "deletionTimestamp")
+
+
 def _read_count(cluster: ClusterReader, inputs: PlanInput, graph: Graph) -> int | None:
     metadata: Object = {"name": graph.name, "namespace": inputs.key.namespace}
     kind = inputs.kind
@@ -82,11 +126,7 @@ def _read_selector(
         return adopted.podSelector, Hold(HoldKind.STABLE_NEEDED, f"{wanted} ({error})")
     if state.shares_object:
         pods = [pod for pod in pods if at(pod, "metadata", "labels", REVISION_LABEL) is None]
-    running = [
-        pod
-        for pod in pods
-        if at(pod, "status", "phase") not in TERMINAL_PHASES and not at(pod, "metadata", "deletionTimestamp")
-    ]
+    running = [pod for pod in pods if _is_running(pod)]
     if not running:
         # Its own selector would send the candidate requests before the probe.
         has_successor = state.is_waking or sizing.candidate_exists(state)

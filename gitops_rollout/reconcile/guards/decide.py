@@ -13,7 +13,7 @@ from gitops_rollout.planner.plan import Plan, hold_gate_without_source, why_comm
 from gitops_rollout.planner.route_sync import hold_drained_gate
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
 from gitops_rollout.planner.traffic.routing import published_route
-from gitops_rollout.reconcile.guards.adopted_pods import select_adopted_pods
+from gitops_rollout.reconcile.guards.adopted_pods import label_adopted_pods, select_adopted_pods
 from gitops_rollout.reconcile.guards.config_warning import note_unversioned_config
 from gitops_rollout.reconcile.guards.controller_hold import hold_for_profile
 from gitops_rollout.reconcile.guards.count_guard import guard_released_counts
@@ -33,6 +33,7 @@ from gitops_rollout.reconcile.guards.stable_guard import guard_stable
 from gitops_rollout.reconcile.guards.stop_marks import add_stop, find_marks
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.reconcile.guards.uncounted_groups import guard_uncounted_groups
+from gitops_rollout.reconcile.guards.unrecorded_pods import guard_unrecorded_pods
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, render_plan
 from gitops_rollout.reconcile.upstream.unread_crd import excuse_known_problems
 from gitops_rollout.workloads.registry import workload_ref
@@ -95,6 +96,8 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     _run_planner,
     # Tell an adopted object's pods from its successor's.
     lambda c: select_adopted_pods(c.cluster, c.published, c.plan, c.inputs, c.precomputed),
+    # Read the label by which a pool selects adopted pods within one object.
+    lambda c: label_adopted_pods(c.cluster, c.plan, c.inputs, c.precomputed),
     # Record the Services that follow the revisions.
     lambda c: follow_services(c.surroundings, c.published, c.plan, c.inputs, c.precomputed),
     # Keep the fields of other objects that a revision still needs.
@@ -111,6 +114,8 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
     lambda c: guard_smaller_workers(c.inputs, c.planned(), c.plan),
     # Hold a routed step in place whose autoscaled groups no cluster shows.
     lambda c: guard_uncounted_groups(c.inputs, c.planned(), c.cluster, c.plan),
+    # Hold an update in place of pods that the controller has no record of.
+    lambda c: guard_unrecorded_pods(c.inputs, c.planned(), c.cluster, c.plan),
     # Hold the gate `replicas` until the count has another owner.
     lambda c: guard_released_counts(c.inputs.key, c.planned(), c.cluster),
     # Open no new gate while the source or the policy is unknown.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.errors import ClusterUnavailable, Refused
-from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.json_values import Object, namespaced_name
 from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.output.listing import read_output, read_workload_kind
@@ -20,10 +20,15 @@ from gitops_rollout.service.history.output_history import (
 )
 from gitops_rollout.service.pipeline.runner import PipelineRunner
 from gitops_rollout.workloads.changes.controller_upgrade import UNREADABLE_WORKLOAD, UpgradeImpact
+from gitops_rollout.workloads.modelserving.observation import unrecorded_pods
 from gitops_rollout.workloads.protocol import Kind
 
 UpgradePredictor = Callable[[Kind, Object], UpgradeImpact]
 """Predicts the effect of an upgrade on one object."""
+_HISTORY_UNCHECKED = (
+    "v1.1 cannot update the pods of a role that an earlier Kthena has updated. Only a cluster shows them: "
+    "name one under `cluster:` in the settings, and run this again"
+)
 
 
 def predict_upgrade_impact(
@@ -47,8 +52,11 @@ def predict_upgrade_impact(
             location = WorkloadLocation(
                 runner.output, output.root, WorkloadKey(namespace, kind, name), runner.kinds[kind]
             )
-            stuck = _find_blocked_abort(history, location, (upgraded or {}).get(kind))
-            for key, impact in _predict_for_workload(runner, location, history.head, predictors[kind]):
+            new_kind = (upgraded or {}).get(kind)
+            stuck = _find_blocked_abort(history, location, new_kind)
+            for key, impact in _predict_for_workload(
+                runner, location, history.head, predictors[kind], new_kind
+            ):
                 yield key, replace(impact, breakage=(*stuck, *impact.breakage))
 
 
@@ -77,7 +85,11 @@ def _find_blocked_abort(
 
 
 def _predict_for_workload(
-    runner: PipelineRunner, location: WorkloadLocation, head: str, predict: UpgradePredictor
+    runner: PipelineRunner,
+    location: WorkloadLocation,
+    head: str,
+    predict: UpgradePredictor,
+    upgraded: Kind | None,
 ) -> Iterator[tuple[WorkloadKey, UpgradeImpact]]:
     file = location.version(head).file
     if file is None:
@@ -97,4 +109,30 @@ def _predict_for_workload(
             impact = replace(
                 impact, advice="it is parked on the output branch: wait until the cluster has applied that"
             )
+        if (
+            upgraded
+            and upgraded.under(file.state.strategy).guarantees(file.state.accepted.controls).needs_pod_history
+        ):
+            impact = _check_pod_history(runner, kind, live or published, impact)
         yield location.key, impact
+
+
+def _check_pod_history(
+    runner: PipelineRunner, kind: Kind, value: Object, impact: UpgradeImpact
+) -> UpgradeImpact:
+    """Add the pods that the new controller would not update. Raises ClusterUnavailable."""
+    cluster, (namespace, name) = runner.cluster_observer, namespaced_name(value)
+    if cluster is None:
+        is_likely = not kind.observed.replica_spans_components(value)
+        return replace(impact, notes=(*impact.notes, _HISTORY_UNCHECKED)) if is_likely else impact
+    _, revisions = cluster.read_with_controller_revisions(kind, namespace, name)
+    if isinstance(revisions, Unreadable):
+        raise ClusterUnavailable(revisions.why)
+    names = unrecorded_pods.list_unrecorded(
+        value, cluster.pods(namespace, kind.observed.pods(name)), revisions
+    )
+    if not names:
+        return impact
+    repair = unrecorded_pods.advise_on_unrecorded(value, names)
+    found = f"{unrecorded_pods.describe_unrecorded(names)}. On v1.1, between rollouts, {repair}"
+    return replace(impact, breakage=(*impact.breakage, found))

@@ -3,9 +3,8 @@
 The planner, validation, `diff`, gate descriptions and the simulator all take their statements about pods from
 the table here. A "group" is a ServingGroup: one replica of the ModelServing, with pods of every role.
 
-Behaviour that has not been verified is assumed absent. The rows for v0.4, v1.0 and main were observed on a
-real API server with v0.4.0 (2916fb7), v1.0.0 (2d67015) and main as of 2026-08-21 (3cc0572). The row for v1.1
-was read in its release notes, documentation and pull requests, and has not been run. The `proposal` row
+Behaviour that has not been verified is assumed absent. The rows were observed on a real API server with
+v0.4.0 (2916fb7), v1.0.0 (2d67015), main as of 2026-08-21 (3cc0572) and v1.1.0 (24f0e136). The `proposal` row
 describes the original design of Kthena's semantic revisions. docs/reference/compatibility.md lists the
 evidence.
 
@@ -56,7 +55,10 @@ class KthenaBehavior:
     Otherwise Kthena fails to rewrite its own ControllerRevision and stops creating groups.
     """
     protected_returns: bool
-    """Whether a group lost below the partition during a rollback returns as stable, not as the candidate."""
+    """Whether a group lost below the partition during a rollback always returns as stable.
+
+    In v1.1 it returns as the candidate if that had reached all groups.
+    """
     plugins_return: bool
     """Whether a group lost below the partition returns with its original plugins, not the current ones."""
     plugins_hashed: bool
@@ -74,7 +76,11 @@ class KthenaBehavior:
     limits_bounded: bool = False
     """Whether the webhook rejects a partition or the groups' maxUnavailable above the replica count."""
     history_kept: bool = False
-    """Whether Kthena keeps its ControllerRevisions once the status no longer names them."""
+    """Whether Kthena records every revision, and keeps it at least while a pod or the status names it."""
+    records_pod_revisions: bool = False
+    """Whether Kthena compares a pod with the spec through its ControllerRevision, and so needs that."""
+    keeps_current_revision: bool = False
+    """Whether the revision from which protected groups return changes only when all groups are updated."""
     updates_in_place: bool = False
     """Whether `updateMethod: InPlace` changes the images of running pods."""
     entry_address_built_in: bool = True
@@ -151,6 +157,8 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         scale_down_protects=False,
         limits_bounded=True,
         history_kept=True,
+        records_pod_revisions=True,
+        keeps_current_revision=True,
         updates_in_place=True,
         entry_address_built_in=False,
         coordinates_roles=True,
@@ -171,5 +179,6 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         upgrade_restarts=False,
         partition_by_ordinal=True,
         history_kept=True,
+        keeps_current_revision=True,
     ),
 }

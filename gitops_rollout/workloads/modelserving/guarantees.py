@@ -43,6 +43,7 @@ def guarantees_for(controls: Object, controller: KthenaBehavior, *, assumed: boo
         count_labels=None if controller.status_true else (f"{LABEL_PREFIX}name", f"{LABEL_PREFIX}role"),
         candidate_lifetime=describe_candidate_lifetime(controls, controller),
         no_parking_reason=_why_no_parking(controller, by_role=by_role, assumed=assumed),
+        needs_pod_history=controller.records_pod_revisions,
         autoscaling_risk=_describe_autoscaling_risk(controls, controller.limits_bounded or assumed),
     )
 

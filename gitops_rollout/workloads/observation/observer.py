@@ -104,6 +104,10 @@ class WorkloadObserver(Protocol):
         """Return a selector for only these pods, which are adopted and so lack the label of their object."""
         return {}
 
+    def revision_label(self, live: Object, pods: Sequence[Object]) -> dict[str, str] | None:
+        """Return a label of the controller's that all pods have, and that only their like will ever get."""
+        return None
+
     def replica_spans_components(self, published: Object) -> bool:
         """Return whether a replica spans all components and serves only when all of them do."""
         return False

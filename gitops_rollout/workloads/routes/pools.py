@@ -5,7 +5,8 @@ in several. Every revision gets a new pool. A published pool's selector never ch
 not enforce, and the pools of two revisions never select the same pod.
 
 The pods are described by an `Endpoint`. They are normally selected by the revision label that the service
-injects. For pods that predate the service, users name an existing label in `adopt.revisionLabel`.
+injects. Pods that predate the service are selected by a label that is read from the cluster, or named in
+`adopt.revisionLabel`.
 """
 
 import hashlib
@@ -241,8 +242,9 @@ def _revision_selector(revision: Revision, gateway: Gateway, endpoint: Endpoint)
         return injected
     if gateway.adopt is None:
         raise NoPool(
-            f"the existing pods of {revision.id} have no revision label: name one under "
-            "adopt.revisionLabel, or do one rollout without route and gateway first"
+            f"the existing pods of {revision.id} have no revision label, and no observed cluster shows one "
+            "of the controller's on all of them: name one under adopt.revisionLabel, or do one rollout "
+            "without route and gateway first"
         )
     key, value = gateway.adopt
     if unfit := endpoint.why_label_unusable(key):

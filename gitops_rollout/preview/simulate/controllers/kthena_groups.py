@@ -7,9 +7,8 @@ The versions of Kthena treat ordinals and the partition differently:
 - `proposal` (proposed upstream, not released) uses absolute ordinals. A missing ordinal below the partition
   is created from the current revision, and one at or above it from the update revision. Raising the partition
   reverts no group. With no groups, the update revision becomes the current one.
-- v1.1 uses absolute ordinals too, but finds its current revision as `main` does. While outdated groups remain
-  at or above the partition, it keeps `maxSurge` more groups than desired. It deletes those once their
-  successors are ready. A scale-down ignores the partition.
+- v1.1 does the same. While outdated groups remain at or above the partition, it keeps `maxSurge` more groups
+  than desired. It deletes those once their successors are ready. A scale-down ignores the partition.
 - `main` protects groups by their position in the list, and takes the revision that most groups run as the
   current one.
 - The releases create a replacement after the highest ordinal, but first fill every ordinal below the
@@ -317,8 +316,8 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
 
     def _update_current_revision(self, desired: DesiredGroups) -> None:
         """Update the current revision and the status."""
-        # Existing versions derive it from the running groups; `proposal` waits for a complete update.
-        if not self.version.protected_returns:
+        # Before v1.1 it follows from the running groups. Later versions wait for a complete update.
+        if not self.version.keeps_current_revision:
             self.current = current_revision(
                 self.current, desired.update_revision, [group.revision for group in self.groups.values()]
             )

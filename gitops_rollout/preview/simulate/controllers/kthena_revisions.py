@@ -178,18 +178,21 @@ class KthenaController[Position, Desired]:
         }
 
     def controller_revisions(self, owner: Object) -> list[Object]:
+        stored = [(_hash(revision), template) for revision, template in self._stored_revisions.items()]
+        if self.version.records_pod_revisions and self.adoption_label is not None:
+            stored += [(self.adoption_label[1], template) for _, template in stored[:1]]
         return [
             {
                 "apiVersion": "apps/v1",
                 "kind": "ControllerRevision",
                 "metadata": {
-                    "name": f"{template.name}-{_hash(revision)}",
+                    "name": f"{template.name}-{name}",
                     "labels": {f"{_LABELS}/name": template.name},
                     "ownerReferences": [owner],
                 },
                 "data": {"data": list(template.roles)},
             }
-            for revision, template in self._stored_revisions.items()
+            for name, template in stored
         ]
 
     def _instance_members(self, pod: Pod, group: int, instance: int) -> Iterator[PodMember]:
@@ -265,7 +268,9 @@ class KthenaController[Position, Desired]:
         self._templates.setdefault((made_from, component), source.templates[component])
         has_rollout_label = any(name.startswith("gitops-rollout.io/") for name in labels)
         adopted = {} if has_rollout_label or self.adoption_label is None else dict([self.adoption_label])
-        self._labels.setdefault((made_from, component), {**labels, **adopted})
+        revision = _hash(self._revision_name(source.templates.values(), source.plugins))
+        own = {f"{_LABELS}/revision": revision}
+        self._labels.setdefault((made_from, component), {**own, **labels, **adopted})
 
 
 def _hash(revision: str) -> str:

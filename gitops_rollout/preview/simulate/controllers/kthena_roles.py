@@ -293,6 +293,8 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
 
         Return False if their revision cannot be written.
         """
+        if self.version.records_pod_revisions:
+            self._store_revision(desired.update_revision, desired.template)
         free = [ordinal for ordinal in range(desired.groups) if ordinal not in self.revisions]
         for group in free[: max(0, desired.groups - len(self.revisions))]:
             if not self._store_revision(desired.update_revision, desired.template):

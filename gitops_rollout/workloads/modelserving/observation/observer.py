@@ -15,7 +15,7 @@ from gitops_rollout.api.json_values import text as as_string
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from gitops_rollout.workloads.modelserving.int_or_percent import resolve_up
-from gitops_rollout.workloads.modelserving.observation.pod_labels import LABEL_DOMAIN
+from gitops_rollout.workloads.modelserving.observation.pod_labels import LABEL_DOMAIN, REVISION_LABEL
 from gitops_rollout.workloads.modelserving.revision.canonical_form import (
     role_name,
     roles_by_name,
@@ -92,6 +92,12 @@ class ServingObserver(WorkloadObserver):
             * (1 if _rolls_by_role(published) else instances.get(role_name(role), DEFAULT_REPLICAS))
             for role in roles_of(text)
         }
+
+    def revision_label(self, live: Object, pods: Sequence[Object]) -> dict[str, str] | None:
+        revision = as_string(at(live, "status", "updateRevision"))
+        is_current = at(live, "status", "observedGeneration") == at(live, "metadata", "generation")
+        is_common = all(at(pod, "metadata", "labels", REVISION_LABEL) == revision for pod in pods)
+        return {REVISION_LABEL: revision} if revision and is_current and is_common else None
 
     def replica_spans_components(self, published: Object) -> bool:
         """Return whether a replica is a whole group, with pods of every role."""

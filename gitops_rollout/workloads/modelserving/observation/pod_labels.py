@@ -28,7 +28,8 @@ _ENTRY_TEMPLATE, _WORKER_TEMPLATE = TEMPLATE_FIELDS
 LABEL_DOMAIN = "modelserving.volcano.sh"
 """The domain of Kthena's pod labels, which differs from its API group."""
 GROUP_LABEL = f"{LABEL_DOMAIN}/group-name"
-REVISION_LABELS = frozenset({f"{LABEL_DOMAIN}/revision", f"{LABEL_DOMAIN}/role-template-hash"})
+REVISION_LABEL = f"{LABEL_DOMAIN}/revision"
+REVISION_LABELS = frozenset({REVISION_LABEL, f"{LABEL_DOMAIN}/role-template-hash"})
 """The labels in which Kthena stores the hashes of a pod's revision and role template."""
 _SIDECAR = re.compile(r"sidecar|exporter|proxy|(^| )runtime\b")
 """Matches the usual names of a sidecar or its image. `runtime` is Kthena's."""
