@@ -62,6 +62,14 @@ class Environment:
         self.stage.turn()
         self.settle()
 
+    def delete_pod(self, name: str) -> None:
+        self.stage.server.ask("DELETE", f"/api/v1/namespaces/{self.stage.namespace}/pods/{name}")
+
+    def uids(self, tag: str) -> set[str]:
+        """Return the UIDs of the pods with this image tag that are not being deleted."""
+        pods = list(self.kubelet.pods.items())
+        return {uid for uid, pod in pods if pod.image.endswith(f":{tag}") and not pod.deleted}
+
     def require_steps(self) -> None:
         """Skip the test unless this Kthena can roll out in steps within one object."""
         version = parse_kthena_version(self.kthena.release.version)

@@ -37,6 +37,10 @@ class RunningPod:
     ready: bool | None = None
     """The readiness last reported."""
     restarts: int = 0
+    """The crashes so far."""
+    running_image: str = ""
+    """It differs from `image` between a patch of the pod and the restart of its container."""
+    image_changes: int = 0
     deleted: float | None = None
     containers: ExitStack = field(default_factory=ExitStack)
 
@@ -95,6 +99,8 @@ class Kubelet:
             if "deletionTimestamp" in manifest["metadata"]:
                 self._stop(pod)
                 continue
+            if pod.running_image != pod.image:
+                self._restart(pod)
             ready = self._can_be_ready(pod) and time.monotonic() >= pod.started + self.startup_seconds
             has_crashed = (
                 pod.image in self.crashing and time.monotonic() >= pod.started + self.startup_seconds
@@ -123,10 +129,20 @@ class Kubelet:
         taken = {pod.address for pod in self.pods.values()}
         address = next(address for address in self._addresses if address not in taken)
         pod = RunningPod(manifest, address, self.clock())
-        pod.containers.enter_context(self.runtime(manifest, pod.address))
+        self._run(pod)
         self.pods[manifest["metadata"]["uid"]] = pod
         self.started.append(pod)
         return pod
+
+    def _run(self, pod: RunningPod) -> None:
+        pod.containers.enter_context(self.runtime(pod.manifest, pod.address))
+        pod.running_image, pod.started = pod.image, time.monotonic()
+
+    def _restart(self, pod: RunningPod) -> None:
+        pod.containers.close()
+        pod.image_changes += 1
+        self._run(pod)
+        self._report(pod, ready=False)
 
     def _stop(self, pod: RunningPod) -> None:
         pod.deleted = pod.deleted or time.monotonic()
@@ -144,7 +160,9 @@ class Kubelet:
     def _report(self, pod: RunningPod, *, ready: bool) -> None:
         now, metadata = format_timestamp(self.clock()), pod.manifest["metadata"]
         running = {"running": {"startedAt": format_timestamp(pod.placed)}}
-        common = {"imageID": "", "ready": ready, "restartCount": pod.restarts, "state": running}
+        count = pod.restarts + pod.image_changes
+        common = {"ready": ready, "restartCount": count, "state": running}
+        common["containerID"] = f"test://{metadata['uid']}-{count}"
         if pod.restarts:
             common["lastState"] = {"terminated": {"exitCode": 3, "reason": "Error", "finishedAt": now}}
         status = {
@@ -161,7 +179,8 @@ class Kubelet:
                 },
             ],
             "containerStatuses": [
-                {"name": container["name"], "image": container["image"], **common}
+                {"name": container["name"], "image": container["image"], "imageID": container["image"]}
+                | common
                 for container in pod.manifest["spec"]["containers"]
             ],
         }

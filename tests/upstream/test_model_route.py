@@ -20,19 +20,12 @@ from tests.workloads.routes.kthena.files import (
 )
 
 
-def adopt_in_place(stage, files):
-    label = "modelserving.volcano.sh/revision"
-    pods = stage.server.ask("GET", f"/api/v1/namespaces/{stage.namespace}/pods").body["items"]
-    revision = {"key": label, "value": pods[0]["metadata"]["labels"][label]}
-    return with_spec(in_place(files), "rollout.yaml", adopt={"revisionLabel": revision})
-
-
 @pytest.mark.parametrize("layout", ["example", "prefill-decode"])
 def test_canary_abort_and_retry_fail_no_request(environment, layout):
     files, stage = EXAMPLE if layout == "example" else disaggregated(EXAMPLE), environment.stage
     deploy(environment, files)
     if layout == "prefill-decode" and environment.kthena.release.version != "v1.0":
-        files = adopt_in_place(stage, files)
+        files = in_place(files)
 
     with constant_requests(environment.kthena) as answers:
         environment.commit(files)
@@ -60,11 +53,7 @@ def test_canary_abort_and_retry_fail_no_request(environment, layout):
 
         if layout != "example":  # the example's ModelServer selects a name that is gone by now
             environment.commit(
-                {
-                    "rollout.yaml": with_spec(files, "rollout.yaml", route=None, adopt=None, steps=None)[
-                        "rollout.yaml"
-                    ]
-                }
+                {"rollout.yaml": with_spec(files, "rollout.yaml", route=None, steps=None)["rollout.yaml"]}
             )
             stage.until("Stable")
             assert stage.live("ModelRoute", "chat-rollout")["reason"] == "NotFound"
@@ -100,7 +89,7 @@ def test_rollback_in_place_replaces_the_unready_group_first(environment, was_rea
     files = with_spec(EXAMPLE, "chat.yaml", replicas=2)
     files = with_spec(files, "rollout.yaml", steps=["50%", "100%"], proof="Cluster")
     deploy(environment, files)
-    environment.commit(adopt_in_place(stage, files))
+    environment.commit(in_place(files))
     stage.until("Stable")
     stage.change(OLD, NEW)
     advance_to(environment, [[50, 50]])

@@ -2,11 +2,11 @@
 
 import pytest
 
-from gitops_rollout.reconcile.report.workload_status import status_of
 from tests.servers.api_server import wait_until
+from tests.servers.kthena import LABELS, MERGE
 from tests.upstream.clients import IMAGE, constant_requests
 from tests.upstream.environment import open_environment
-from tests.upstream.kthena import WORKLOADS, Release, serve_kthena
+from tests.upstream.kthena import Release, serve_kthena
 from tests.upstream.model_routes import advance_to, sample
 from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD, with_spec
 
@@ -17,8 +17,8 @@ PARALLEL = f"{STEPS}, strategy: Parallel, renames: Accepted"
 
 @pytest.fixture
 def upgradable(tmp_path):
-    """An environment with a Kthena of its own, and the release to upgrade it to."""
-    old, new = Release.from_environment(), Release.from_environment("KTHENA_NEXT")
+    """An environment with the previous Kthena, and the release to upgrade it to."""
+    old, new = Release.from_environment("KTHENA_OLD"), Release.from_environment()
     with serve_kthena(tmp_path, old) as kthena, open_environment(kthena, tmp_path) as environment:
         yield environment, new
 
@@ -28,9 +28,6 @@ def upgrade(environment, release):
     environment.stage.settings["pipelines"][0]["kthena"] = release.version
     environment.stage.until("Stable")
     environment.settle()
-    path = f"{WORKLOADS}/namespaces/{environment.stage.namespace}/modelservings"
-    (workload,) = environment.stage.server.ask("GET", path).body["items"]
-    return workload["status"]["currentRevision"], workload["status"]["updateRevision"]
 
 
 def test_workload_that_is_created_parked_finishes_its_first_rollout(environment):
@@ -44,23 +41,19 @@ def test_workload_that_is_created_parked_finishes_its_first_rollout(environment)
     assert len(environment.kubelet.started) == 8
 
 
-def test_first_gate_waits_until_a_new_group_records_the_revision(environment):
+def test_workload_that_was_parked_by_hand_has_its_revision_recorded(environment):
     environment.require_steps()
     stage = environment.stage
     by_hand = ", rollingUpdateConfiguration: {partition: 100%}"
     environment.deploy(STEPS, strategy=f"ServingGroupRollingUpdate{by_hand}")
     stage.change(by_hand, "")
-    stage.change("1.0.0", "2.0.0")
-    stage.until("WaitingForProof", merges=0)
-    assert "is not recorded" in status_of(stage.turn()).message
 
-    environment.scale(4, 5)
-    stage.until("Stable")
+    environment.roll_out("1.0.0", "2.0.0")
 
-    assert stage.images() == {"vllm:2.0.0": 5}
+    assert (stage.images(), len(environment.kubelet.started)) == ({"vllm:2.0.0": 4}, 8)
 
 
-def test_group_lost_in_a_parked_rollback_ends_on_stable(environment):
+def test_group_lost_in_a_parked_rollback_returns_as_stable(environment):
     environment.require_steps()
     stage = environment.stage
     environment.deploy(PARKED, spec="recoveryPolicy: ServingGroupRecreate")
@@ -69,9 +62,9 @@ def test_group_lost_in_a_parked_rollback_ends_on_stable(environment):
     environment.kubelet.never_ready.add("chat-3-server-0-0")
     stage.run_command("abort")
     environment.settle()
-    stage.server.ask("DELETE", f"/api/v1/namespaces/{stage.namespace}/pods/chat-0-server-0-0")
+    environment.delete_pod("chat-0-server-0-0")
     environment.settle()
-    assert environment.images()["chat-0"] == "vllm:2.0.0"
+    assert environment.images()["chat-0"] == "vllm:1.0.0"
 
     environment.kubelet.never_ready.clear()
     stage.until("Aborted")
@@ -79,13 +72,45 @@ def test_group_lost_in_a_parked_rollback_ends_on_stable(environment):
     assert stage.images() == {"vllm:1.0.0": 4}
 
 
-def test_upgrade_without_parking_restarts_every_pod(upgradable):
+def test_upgrade_without_parking_keeps_every_pod(upgradable):
     environment, release = upgradable
     environment.deploy(STEPS)
     before = set(environment.kubelet.pods)
-    assert environment.stage.typed("doctor", "upgrade", "--kthena", release.version).code == 4
+    assert environment.stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
     upgrade(environment, release)
-    assert not before & environment.kubelet.pods.keys()
+    assert set(environment.kubelet.pods) == before
+
+
+@pytest.mark.timeout(900)
+def test_role_that_the_old_controller_updated_rolls_out_after_the_advised_repair(upgradable):
+    environment, release = upgradable
+    stage = environment.stage
+    environment.deploy("steps: [100%]", strategy="RoleRollingUpdate")
+    environment.roll_out("1.0.0", "2.0.0")
+    before, names = (
+        set(environment.kubelet.pods),
+        sorted(pod.name for pod in environment.kubelet.pods.values()),
+    )
+    checked = stage.typed("doctor", "upgrade", "--kthena", release.version)
+    assert (checked.code, " ".join(names) in checked.out) == (4, True)
+
+    upgrade(environment, release)
+    stage.change("2.0.0", "3.0.0")
+    held = stage.until("Closed", merges=0)
+    assert ("REVISION_UNRECORDED" in {note.code for note in held.notes}, stage.gates()) == (True, [])
+    status = stage.typed("status", "chat")
+    assert " ".join(names) in status.out + status.err
+
+    revision = stage.live("ModelServing", "chat")["status"]["updateRevision"]
+    for name in names:
+        labels = {"metadata": {"labels": {f"{LABELS}/revision": revision}}}
+        stage.server.ask("PATCH", f"/api/v1/namespaces/{stage.namespace}/pods/{name}", labels, MERGE)
+    environment.kthena.install(release)
+    environment.settle()
+    assert set(environment.kubelet.pods) == before
+
+    stage.until("Stable")
+    assert stage.images() == {"vllm:3.0.0": 4}
 
 
 @pytest.mark.timeout(900)  # two installations and up to two rollouts
@@ -105,9 +130,8 @@ def test_parked_upgrade_keeps_every_pod(upgradable, policy, image, has_gaps):
     stage.until("Stable")
     assert stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
 
-    current, update = upgrade(environment, release)
+    upgrade(environment, release)
 
-    assert current != update, "the new controller hashes the same spec differently"
     assert set(environment.kubelet.pods) == before
 
     # A rollout in place on v1.0 has left gaps in the ordinals. Close them as the gate advises.
@@ -136,8 +160,8 @@ def test_routed_parallel_canary_is_parked_upgraded_aborted_and_completed(upgrada
     stage.until("Stable")
     assert stage.typed("doctor", "upgrade", "--kthena", release.version).code == 0
 
-    current, update = upgrade(environment, release)
-    assert (current != update, set(environment.kubelet.pods)) == (True, before)
+    upgrade(environment, release)
+    assert set(environment.kubelet.pods) == before
     wait_until(lambda: sample(environment, 1) == {OLD: 1})
 
     with constant_requests(environment.kthena) as answers:
