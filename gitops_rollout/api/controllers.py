@@ -17,11 +17,7 @@ class Kthena(StrEnum):
 
     V0_4 = "v0.4"
     V1_0 = "v1.0"
-    MAIN = "main"
-    """The main branch of August 2026, between v1.0 and v1.1."""
     V1_1 = "v1.1"
-    PROPOSAL = "proposal"
-    """The original design of Kthena's semantic revisions. v1.1 implements most of it, with other rules."""
 
 
 LATEST_KTHENA = Kthena.V1_0
@@ -35,12 +31,6 @@ NEWEST_KTHENA = Kthena.V1_1
 
 RELEASED_BEFORE_V1_1 = frozenset({Kthena.V0_4, Kthena.V1_0})
 
-FORMER_DEFAULT = "semantic"
-"""The name that our first release used for `Kthena.PROPOSAL`, which was then the default.
-
-A rollout recorded with this name began without a configured version.
-"""
-
 _RELEASE = re.compile(r"v?(\d+)(?:\.(\d+)(?:\.(?:\d+|x))?)?", re.ASCII | re.IGNORECASE)
 """Matches a release, with its major and minor number. YAML reads an unquoted `1.0` as `1`."""
 
@@ -50,8 +40,6 @@ def parse_kthena_version(name: str) -> Kthena:
 
     A patch release, such as `v1.0.1`, counts as its minor version.
     """
-    if name == FORMER_DEFAULT:
-        return Kthena.PROPOSAL
     release = _RELEASE.fullmatch(name.strip())
     version = match_choice(f"v{release[1]}.{release[2] or 0}" if release else name, Kthena)
     if version is None:

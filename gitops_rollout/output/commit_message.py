@@ -126,7 +126,6 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
 
     - `held`: the target of a `rollback` command, which overrides the source.
     - `baselines`: revisions imported from the history of the workload's own controller.
-    - `turns`: how often stable's roles were reordered to make the controller notice a rollback.
     - `stables`: the former stable revisions.
     - `orphans`: objects that appeared on the output branch without approval and are being removed.
     """
@@ -148,7 +147,6 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (before.postponed != after.postponed, "update its wait for room"),
         (after.since.clearSeconds > before.since.clearSeconds, "end its soak: every check is clear"),
         (bool(after.since.idle) > bool(before.since.idle), "start its retireDelay"),
-        (before.turns != after.turns, "repeat the rollback"),
         (after.abort.unsynced_at != before.abort.unsynced_at, _describe_route_sync(after)),
         (after.abort.is_failing > before.abort.is_failing, "force the abort"),
         (after.abort.awaits_pods > before.abort.awaits_pods, "wait for the pods of stable"),

@@ -32,7 +32,6 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.origin import as_requested
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.reconcile.environments import COUNTERPART_UNKNOWN
-from gitops_rollout.reconcile.guards.growth import NO_NEW_GROUPS
 from gitops_rollout.reconcile.guards.stable_guard import SELECTORS_UNCHECKED
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan
 from gitops_rollout.reconcile.report.conditions import AWAITED_FACTS
@@ -58,7 +57,6 @@ _REVIEWER_CODES = (
     CONFIG_UNVERSIONED,
     GRAPH_RENAMED,
     LAST_PODS_SELECTED,
-    NO_NEW_GROUPS,
     NOT_RUN_ELSEWHERE,
     OBJECTIVE_ON_ONE_POOL,
     PAIRS_MIXED,

@@ -7,24 +7,11 @@ carry out, and gates (the pull requests that approve steps) describe their real 
 As in a StatefulSet, replicas are numbered by ordinal, and those below the partition stay on stable.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol
 
-from gitops_rollout.api.json_values import Json, Object
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import Thresholds
-
-
-class GrowthRecord(Protocol):
-    """A controller's record of an object, which stops it from adding replicas once it is out of date."""
-
-    def settings(self, manifest: Object) -> Json:
-        """Return the recorded fields of an object that can change without a new revision."""
-        ...
-
-    def is_stale(self, live: Object, controller_revisions: Iterable[Object]) -> bool:
-        """Return whether the record of a live object has other `settings` than the object."""
-        ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,8 +24,6 @@ class ControllerGuarantees:
     """Why the user's own pause or partition blocks the whole rollout. Empty if nothing blocks it."""
     can_raise_partition: bool = True
     """Whether raising the partition in the middle of a rollout restarts nothing."""
-    rollback_needs_reorder: bool = False
-    """Whether a rollback replaces the candidate's pods only if stable's components are reordered."""
     rollback_omits_partition: bool = False
     """Whether a rollback must omit the partition, since a replica lost below it returns as candidate."""
     count_labels: tuple[str, str] | None = None
@@ -54,8 +39,6 @@ class ControllerGuarantees:
     """The setting that the running rollout waits for because its controller version is only a guess."""
     unsafe_steps_reason: str = ""
     """Why the current controller cannot take the partial steps that the running rollout began with."""
-    growth_record: GrowthRecord | None = None
-    """Set if an object that a rollout scales down may be unable to grow again."""
     min_replicas: Thresholds = field(default_factory=dict)
     """The fewest replicas that the cluster accepts for a component that has any, where that is above 1."""
     needs_pod_history: bool = False

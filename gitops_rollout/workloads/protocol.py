@@ -459,11 +459,7 @@ class ControllerBehavior(Protocol):
         return text
 
     def reorder_components(self, text: Object, turns: int) -> Object:
-        """Return the text with its components in their `turns`-th order, which is still the same revision.
-
-        Some controllers roll back only when the order changes (see
-        `ControllerGuarantees.rollback_needs_reorder`).
-        """
+        """Return the text with its components in their `turns`-th order, which is still the same revision."""
         return text
 
     def restore_text(self, data: Json, current: Object) -> Object | None:

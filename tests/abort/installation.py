@@ -40,7 +40,7 @@ class Installation:
         pipeline: dict[str, Any] = {"source": {"url": str(self.source)}, "output": {"url": self.ground.url}}
         if self.ground.url.startswith("http"):
             pipeline["credentials"] = {"output": {"passwordFile": str(token_file)}}
-        pipeline |= {"kthena": "main", "forge": forge | self.forge_extra, **self.extra}
+        pipeline |= {"kthena": "v1.1", "forge": forge | self.forge_extra, **self.extra}
         path = self.folder / f"{name}.yaml"
         cache = str(self.folder / "caches" / name)
         path.write_text(yaml.safe_dump({"cache": cache, "pipelines": [pipeline], **more}))

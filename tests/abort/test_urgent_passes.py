@@ -81,7 +81,7 @@ def test_the_command_builds_nothing_and_waits_for_no_lock(world, work, monkeypat
     before, options = world.head(), ("--source", world.source, "--output", world.output, "--pipeline", "test")
     with world.open():
         work.clear()
-        result = run("abort", "chat", *options, "--kthena", "main", "--cache", world.cache)
+        result = run("abort", "chat", *options, "--kthena", "v1.1", "--cache", world.cache)
     assert (result.code, work, image(world)) == (0, ["chat"], "engine:1")
     assert {path.split("/")[2] for path in world.changed(before)} == {"chat"}
 

@@ -37,7 +37,7 @@ def prepare(folder: Path, others: int) -> World:
     settings = {
         "cache": str(world.cache),
         "helm": str(folder / "helm"),
-        "pipelines": [pipeline | {"kthena": "main"}],
+        "pipelines": [pipeline | {"kthena": "v1.1"}],
     }
     (folder / "settings.yaml").write_text(yaml.safe_dump(settings))
     with start_process("once", "--config", folder / "settings.yaml") as first:

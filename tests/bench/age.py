@@ -66,7 +66,7 @@ def merge_gate(world, name):
 def prepare(folder, before, after):
     """Return a world in which each workload waits at its first gate, and the cost of the last catching up."""
     world = World(folder)
-    pipeline = {"source": {"url": str(world.source)}, "output": {"url": str(world.output)}, "kthena": "main"}
+    pipeline = {"source": {"url": str(world.source)}, "output": {"url": str(world.output)}, "kthena": "v1.1"}
     (folder / "settings.yaml").write_text(json.dumps({"cache": str(world.cache), "pipelines": [pipeline]}))
     world.commit({"specs/steps.yaml": policy(), "specs/first.yaml": serving("first")})
     run(world, "once")

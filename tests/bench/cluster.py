@@ -122,7 +122,7 @@ class Fleet:
         self.pipeline = {
             "source": {"url": str(self.source)},
             "output": {"url": str(self.output)},
-            "kthena": "main",
+            "kthena": "v1.1",
             "apply": True,
             "cluster": {"context": "test", "kubeconfig": str(folder / "kubeconfig")},
         }

@@ -44,7 +44,7 @@ def _make_change(source: Path, output: Path, number: int) -> None:
 
 def _start_service(folder: Path) -> tuple[Path, Path, ServiceJobs]:
     source, output = (gitrepo.make_bare(folder / name) for name in ("source.git", "output.git"))
-    defaults = settings_from_urls(str(source), str(output), {"kthena": "main"})
+    defaults = settings_from_urls(str(source), str(output), {"kthena": "v1.1"})
     settings = replace(defaults, cache=str(folder / "cache"), listen=("127.0.0.1", 0))
     return source, output, ServiceJobs(ActiveSettings(settings))
 

@@ -92,7 +92,7 @@ class Team:
     def configure(self, fields: str) -> None:
         """Use a settings file from now on, whose pipeline also has these fields, written in flow style."""
         repositories = f"source: {{url: {self.source}}}, output: {{url: {self.output}}}"
-        self.settings.write_text(f"pipelines: [{{{repositories}, kthena: main, {fields}}}]\n")
+        self.settings.write_text(f"pipelines: [{{{repositories}, kthena: v1.1, {fields}}}]\n")
 
     @property
     def where(self) -> tuple[str, ...]:

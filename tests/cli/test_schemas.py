@@ -42,7 +42,7 @@ def validate(tmp_path):
         if definition is not None:
             (tmp_path / "crd.json").write_text(json.dumps(definition))
             options += ("--crd", tmp_path / "crd.json")
-        return run("validate", tmp_path / "chat.yaml", "--kthena", "main", "-o", "json", *options)
+        return run("validate", tmp_path / "chat.yaml", "--kthena", "v1.1", "-o", "json", *options)
 
     return validate_spec
 
@@ -145,7 +145,7 @@ def test_diff_and_simulate_take_both_options(tmp_path):
     new.write_text(serving(extra="  fancy: odd\n"))
     definition.write_text(yaml.safe_dump(NEWER))
     for command in ("diff", "simulate"):
-        words = (command, old, new, "--kthena", "main", "--crd", definition)
+        words = (command, old, new, "--kthena", "v1.1", "--crd", definition)
         assert [run(*words).code, run(*words, "--relax-rule", "ENUM").code] == [3, 0]
 
 
@@ -186,7 +186,7 @@ def test_own_safety_rule_cannot_be_relaxed(tmp_path):
     old, new = tmp_path / "old.yaml", tmp_path / "new.yaml"
     old.write_text(serving(extra="  rolloutStrategy: {type: RoleRollingUpdate}\n"))
     new.write_text(old.read_text().replace("name: decode", "name: other"))
-    ran = run("diff", old, new, "--kthena", "main", "--relax-rule", "ROLE_SET")
+    ran = run("diff", old, new, "--kthena", "v1.1", "--relax-rule", "ROLE_SET")
     assert (ran.code, "ROLE_SET cannot be relaxed" in ran.err) == (3, True)
 
 

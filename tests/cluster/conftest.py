@@ -34,7 +34,7 @@ def stage_example(server: ApiServer, folder: Path, example: str, **pipeline: Any
     pipeline_settings = {
         "source": {"url": str(team.source)},
         "output": {"url": str(team.output)},
-        "kthena": "main",
+        "kthena": "v1.1",
         "cluster": {"context": "test", "kubeconfig": str(kubeconfig)},
         **pipeline,
     }

@@ -55,7 +55,7 @@ def test_a_gateway_without_a_required_feature_is_reported(server: ApiServer, tmp
 
 def test_a_kthena_version_that_differs_from_the_settings_is_reported(groups: Stage) -> None:
     groups.settings["pipelines"][0]["kthena"] = "v1.0"
-    assert "write `kthena: main`" in failed_checks(groups)["controller: ModelServing"]
+    assert "write `kthena: v1.1`" in failed_checks(groups)["controller: ModelServing"]
 
 
 def test_a_field_and_a_kind_that_the_cluster_does_not_know_are_named(groups: Stage) -> None:
@@ -79,10 +79,10 @@ def test_parking_protects_from_an_upgrade_only_when_it_is_applied(groups: Stage)
     groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
     groups.once()
     assert (
-        "wait until the cluster has applied that" in groups.typed("doctor", "upgrade", "--kthena", "main").out
+        "wait until the cluster has applied that" in groups.typed("doctor", "upgrade", "--kthena", "v1.1").out
     )
     groups.sync()
-    assert groups.typed("doctor", "upgrade", "--kthena", "main").code == 0
+    assert groups.typed("doctor", "upgrade", "--kthena", "v1.1").code == 0
 
 
 def test_pod_proxy_in_every_namespace_is_a_warning(canary: Stage) -> None:

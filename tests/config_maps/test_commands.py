@@ -8,7 +8,7 @@ from tests.config_maps.support import chat, config_map
 
 def run_by_urls(world, *arguments):
     where = ("--source", world.source, "--output", world.output, "--cache", world.folder / "laptop")
-    return run(*arguments, *where, "--pipeline", "test", "--kthena", "main")
+    return run(*arguments, *where, "--pipeline", "test", "--kthena", "v1.1")
 
 
 @pytest.mark.slow

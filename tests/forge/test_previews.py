@@ -76,7 +76,7 @@ def test_preview_shows_restarts_and_the_simulated_rollout(team: SourceOnForge) -
     preview = team.notice(number)
     assert "**Merging this restarts 4 pods.**" in preview
     assert (
-        "with Kthena main, it takes 4 merges (`1`, `50pct`, `100pct`, `complete`); at least 3 of 4" in preview
+        "with Kthena v1.1, it takes 4 merges (`1`, `50pct`, `100pct`, `complete`); at least 3 of 4" in preview
     )
     assert "line [4, 3, 3, 2, 2, 1, 0, 0]\n    line [0, 0, 1, 1, 2, 2, 3, 4]" in preview
     assert "engine:1 → engine:2" in preview

@@ -67,7 +67,7 @@ class Journey:
             return DynamoPlayer(*where, Dynamo.PROPOSAL if strategy == "InPlace" else Dynamo.MANAGED)
         if strategy == "Parallel":
             return KthenaPlayers(self.stage)
-        kthena = Kthena.V1_0 if strategy == "all-groups" else Kthena.MAIN
+        kthena = Kthena.V1_0 if strategy == "all-groups" else Kthena.V1_1
         return KthenaPlayer(*where, "chat", kthena, by_role=strategy == "roles")
 
     @property

@@ -17,7 +17,7 @@ def test_the_token_opens_the_dashboard_and_the_api(guide, stable, tmp_path, capl
     pipeline = {
         "source": {"url": str(stable.source)},
         "output": {"url": str(stable.output)},
-        "kthena": "main",
+        "kthena": "v1.1",
     }
     blocks = yaml.safe_load("listen: 127.0.0.1:8080\n" + guide.block("auth:") + guide.block("notify:"))
     settings = read_settings({"cache": str(tmp_path / "service"), "pipelines": [pipeline], **blocks})

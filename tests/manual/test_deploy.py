@@ -30,7 +30,7 @@ def mark_available(guide):
 
 def enter_repositories(guide, file, team, git):
     settings = yaml.safe_load(file.read_text())
-    settings["pipelines"][0]["kthena"] = "main"  # The version of the CRD in the test data.
+    settings["pipelines"][0]["kthena"] = "v1.1"  # The version of the CRD in the test data.
     for side, repository in (("source", team.source), ("output", team.output)):
         settings["pipelines"][0][side]["url"] = git.url(repository.name)
     file.write_text(yaml.safe_dump(settings, default_flow_style=None))

@@ -42,18 +42,18 @@ def test_policy_that_init_writes_is_parked_with_its_route(team, tmp_path, monkey
     policy = yaml.safe_load(file.read_text())
     assert (policy["spec"]["strategy"], "route" in policy["spec"]) == ("Parallel", True)
     team.configure("")
-    team.settings.write_text(team.settings.read_text().replace("kthena: main", "kthena: v1.0"))
+    team.settings.write_text(team.settings.read_text().replace("kthena: v1.1", "kthena: v1.0"))
     team.commit({file.name: json.dumps(policy)})
     team.settle()
     team.settle()
     approve(team, "attach", "attach-traffic")
     routes = published(team, "ModelRoute")
-    assert "parking: true" in team("doctor", "upgrade", "-o", "json", "--kthena", "main").out
+    assert "parking: true" in team("doctor", "upgrade", "-o", "json", "--kthena", "v1.1").out
 
     policy["spec"] |= yaml.safe_load(block("operate/upgrade-a-controller.md", "parking"))["spec"]
     team.commit({file.name: json.dumps(policy)})
     team.settle()
-    assert team("doctor", "upgrade", "--kthena", "main").code == 0
+    assert team("doctor", "upgrade", "--kthena", "v1.1").code == 0
     assert (team.gates(), published(team, "ModelRoute")) == ([], routes)
 
     team.configure("")

@@ -16,7 +16,7 @@ from tests.project.checkout import ROOT, build_kustomization, checkout_files, pa
 from tests.shared import shared
 
 CRDS = {
-    "ModelServing": "data/kthena/crds/workload.serving.volcano.sh_modelservings.yaml",
+    "ModelServing": "releases/kthena-v1.1.0/workload.serving.volcano.sh_modelservings.yaml",
     "DynamoGraphDeployment": "data/dynamo/crd/nvidia.com_dynamographdeployments.yaml",
 }
 EXAMPLES = sorted({path.parent for path in checkout_files("examples/*/README.md")})

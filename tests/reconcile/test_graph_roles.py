@@ -61,6 +61,6 @@ def test_a_config_map_that_only_one_role_reads_is_rolled_out_through_gates(tmp_p
 def test_a_rollout_is_proven_by_the_pods_of_all_roles(old, new):
     manifests = {BEFORE: emit(old).encode(), AFTER: emit(new).encode()}
     names, policy = {BEFORE: "old.yaml", AFTER: "new.yaml"}, {"policy.yaml": (WHOLE + CLUSTER).encode()}
-    run = run_simulation(SimulatedSource(manifests, names, policy, Kthena.PROPOSAL), Faults())
+    run = run_simulation(SimulatedSource(manifests, names, policy, Kthena.V1_1), Faults())
     assert run.violations == ()
     assert [row.merged_gate for row in run.timeline.rows if row.merged_gate] == ["all"]

@@ -1,4 +1,4 @@
-"""A role's maxUnavailable defaults to 1 on Kthena main and to no limit on v1.0."""
+"""A role's maxUnavailable defaults to 1 on Kthena v1.1 and to no limit on v1.0."""
 
 import pytest
 import yaml
@@ -29,7 +29,7 @@ def published_limit(world):
     return value["spec"]["template"]["roles"][0].get("maxUnavailable")
 
 
-@pytest.mark.parametrize("version", [None, Kthena.V1_0, Kthena.MAIN])
+@pytest.mark.parametrize("version", [None, Kthena.V1_0, Kthena.V1_1])
 def test_a_written_limit_is_published(world, version):
     world.configure(kthena=version)
     publish(world, spec(1))
@@ -76,7 +76,7 @@ def test_in_mid_rollout_a_limit_can_be_added_but_not_removed(world, before, afte
 
 
 def test_where_it_is_the_default_the_limit_is_published_with_the_next_offer(world):
-    world.configure(kthena=Kthena.MAIN)
+    world.configure(kthena=Kthena.V1_1)
     publish(world, spec())
     assert publish(world, spec(1)).had_nothing_to_push
     publish(world, spec(1, "engine:2"))

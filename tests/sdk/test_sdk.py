@@ -24,7 +24,7 @@ def write_specs(folder, chat, **other_files):
 
 def test_a_respelling_keeps_the_revision_and_a_new_image_restarts(tmp_path):
     before, respelled, changed = (
-        sdk.load_specs(write_specs(tmp_path / str(number), text), kthena="main")
+        sdk.load_specs(write_specs(tmp_path / str(number), text), kthena="v1.1")
         for number, text in enumerate([CHAT, yaml.safe_dump(yaml.safe_load(CHAT)), NEW_IMAGE])
     )
     assert sdk.diff(before, respelled)[KEY].verdict is sdk.Verdict.NO_CHANGE

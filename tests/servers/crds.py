@@ -12,11 +12,11 @@ from tests.servers.api_server import ApiServer
 from tests.servers.generated_crds import generate_crd
 from tests.shared import SHARED, shared
 
-KTHENA = ("kthena", "crds", "workload.serving.volcano.sh_modelservings.yaml")
-NEXT_KTHENA = ("kthena", "crds", "pr1643.workload.serving.volcano.sh_modelservings.yaml")
-DYNAMO = ("dynamo", "crd", "nvidia.com_dynamographdeployments.yaml")
+_KTHENA_RELEASE = ("releases", "kthena-v1.1.0")
+KTHENA = (*_KTHENA_RELEASE, "workload.serving.volcano.sh_modelservings.yaml")
+DYNAMO = ("data", "dynamo", "crd", "nvidia.com_dynamographdeployments.yaml")
 ROUTES = tuple(
-    ("gateway", "crds", f"{name}.yaml")
+    ("data", "gateway", "crds", f"{name}.yaml")
     for name in (
         "gateway.networking.k8s.io_httproutes",
         "gateway.networking.k8s.io_referencegrants",
@@ -24,11 +24,12 @@ ROUTES = tuple(
     )
 )
 MODEL_ROUTES = tuple(
-    ("kthena", "crds", f"networking.serving.volcano.sh_{name}.yaml")
+    (*_KTHENA_RELEASE, f"networking.serving.volcano.sh_{name}.yaml")
     for name in ("modelroutes", "modelservers")
 )
 GATEWAYS = tuple(
-    ("gateway", "crds", f"gateway.networking.k8s.io_{name}.yaml") for name in ("gateways", "gatewayclasses")
+    ("data", "gateway", "crds", f"gateway.networking.k8s.io_{name}.yaml")
+    for name in ("gateways", "gatewayclasses")
 )
 PLURALS = {
     "ConfigMap": "configmaps",
@@ -107,7 +108,7 @@ def read_crd(file: tuple[str, ...]) -> Any:
     """Read a CRD and disable its conversion webhook, which does not run in tests."""
     if not SHARED.is_dir():
         return generate_crd(file[-1])
-    definition = yaml.load(shared("data", *file).read_bytes(), yaml.CSafeLoader)
+    definition = yaml.load(shared(*file).read_bytes(), yaml.CSafeLoader)
     definition["spec"]["conversion"] = {"strategy": "None"}
     for version in definition["spec"]["versions"]:
         _drop_descriptions(version["schema"]["openAPIV3Schema"])

@@ -20,9 +20,9 @@ _SCALE = {
 
 def generate_crd(file_name):
     """Return the stand-in for an upstream file, which is named GROUP_PLURAL.yaml."""
-    group, plural = file_name.removeprefix("pr1643.").removesuffix(".yaml").split("_")
+    group, plural = file_name.removesuffix(".yaml").split("_")
     if plural == "modelservings":
-        spec = _model_serving_spec(has_history_limit=file_name.startswith("pr1643."))
+        spec = _bundled_spec("modelserving", "v1alpha1")
         crd = _crd(group, plural, "ModelServing", {"v1alpha1": spec})
         crd["spec"]["versions"][0]["subresources"]["scale"] = _SCALE
         return crd
@@ -61,17 +61,6 @@ def _crd(group, plural, kind, specs):
             "versions": versions,
         },
     }
-
-
-def _model_serving_spec(has_history_limit):
-    """Remove the bundled fields that are newer than the CRD for which this one stands in."""
-    spec = _bundled_spec("modelserving", "v1alpha1")
-    fields = spec["properties"]
-    del fields["rolloutStrategy"]["properties"]["rollingUpdateConfiguration"]["properties"]["maxSurge"]
-    del fields["template"]["properties"]["roles"]["items"]["properties"]["maxSurge"]
-    if not has_history_limit:
-        del fields["revisionHistoryLimit"]
-    return spec
 
 
 def _bundled_spec(kind, version):

@@ -34,7 +34,7 @@ class KthenaPlayer:
     server: ApiServer
     namespace: str
     name: str
-    version: Kthena = Kthena.MAIN
+    version: Kthena = Kthena.V1_1
     by_role: bool = False
     stuck: set[str] = field(default_factory=set)
     crashing: set[str] = field(default_factory=set)
@@ -42,7 +42,7 @@ class KthenaPlayer:
     unschedulable: set[str] = field(default_factory=set)
     """Pods with these images get no node."""
     lies: bool = False
-    """If set, no pods change but the status still reports success, as observed on Kthena main."""
+    """If set, no pods change but the status still reports success."""
     _made: dict[str, tuple[int, Any]] = field(default_factory=dict)
     """The simulated uid and the manifest of each created pod, by name."""
     _hashes: dict[str, str] = field(default_factory=dict)

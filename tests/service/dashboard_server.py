@@ -53,7 +53,7 @@ class DashboardServer:
 
 def team_settings(team: Team) -> Settings:
     """Build settings for the team's repositories, with a separate cache."""
-    config = settings_from_urls(str(team.source), str(team.output), {"kthena": "main"})
+    config = settings_from_urls(str(team.source), str(team.output), {"kthena": "v1.1"})
     return Settings(pipelines=config.pipelines, cache=str(team.folder / "page"))
 
 

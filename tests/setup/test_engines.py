@@ -131,7 +131,7 @@ def test_presets_and_doctor_know_the_metrics_of_the_real_llama_cpp(tmp_path):
     }
     with prometheus.serve(tmp_path, history) as url:
         places = {"source": str(team.source), "output": str(team.output), "metrics": url}
-        pipeline = {"kthena": "main", **{name: {"url": place} for name, place in places.items()}}
+        pipeline = {"kthena": "v1.1", **{name: {"url": place} for name, place in places.items()}}
         settings = tmp_path / "settings.yaml"
         settings.write_text(json.dumps({"cache": str(tmp_path / "cache"), "pipelines": [pipeline]}))
         rows = {row["check"]: str(row) for row in run("doctor", "-c", settings, "-o", "json").json["checks"]}

@@ -56,8 +56,8 @@ def offer(user, strategy, replicas, options):
         ("Parallel", 1, ROUTED, 4),
         ("NewGraph", 1, ROUTED, 5),  # it still has two frontends
         ("Parallel", 1, (), 3),
-        ("groups", 4, ("--kthena", "main"), 4),
-        ("roles", 4, ("--kthena", "main"), 4),
+        ("groups", 4, ("--kthena", "v1.1"), 4),
+        ("roles", 4, ("--kthena", "v1.1"), 4),
         ("Whole", 4, (), 2),
     ][: None if LONG else 1],
 )

@@ -104,7 +104,7 @@ def test_the_controller_version_is_part_of_the_cache_key() -> None:
     group = ("workload.serving.volcano.sh", "ModelServing")
     keys = {
         ParseOptions({group: ModelServingKind(CONTROLLERS[version])}).cache_key
-        for version in (Kthena.MAIN, Kthena.V1_0, Kthena.MAIN)
+        for version in (Kthena.V1_1, Kthena.V1_0, Kthena.V1_1)
     }
     assert len(keys) == 2
 

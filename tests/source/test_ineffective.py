@@ -28,7 +28,7 @@ def gateway(more):
 
 
 def pipeline(**fields):
-    return settings_from_urls("/specs", "/output", {"kthena": "main", **fields}).pipelines[0]
+    return settings_from_urls("/specs", "/output", {"kthena": "v1.1", **fields}).pipelines[0]
 
 
 def read(folder, contents, **settings):

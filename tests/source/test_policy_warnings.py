@@ -34,7 +34,7 @@ def query(expression: str, limit: str = "max: 0.01") -> str:
     return f"checks: [{{name: mine, query: '{expression}', {limit}}}]"
 
 
-def validate(*paths: Path, kthena: str = "main") -> list[Any]:
+def validate(*paths: Path, kthena: str = "v1.1") -> list[Any]:
     result = run("validate", *paths, "--kthena", kthena, "-o", "json")
     assert result.code == 0, result.out
     return [
@@ -200,7 +200,7 @@ def test_the_forecast_matches_the_planner(tmp_path: Path, workload: str, fields:
     workload = workload.replace("assist", "chat")
     with ExitStack() as stack:
         folder = write(tmp_path, files(workload, f"{fields}, steps: {steps}"))
-        side = read_side(stack, str(folder), "", known_kinds(Kthena.MAIN))
+        side = read_side(stack, str(folder), "", known_kinds(Kthena.V1_1))
         ((key, spec),) = side.source.specs.items()
         explained, kind = side.policy(key), side.kinds[key.kind]
     assert not explained.problems

@@ -79,7 +79,7 @@ class Fleet:
                 name=name,
                 source=SourceSettings(url=str(self.folder / "source.git"), paths=(f"envs/{name}",)),
                 output=OutputSettings(url=str(self.folder / "output.git"), root=name),
-                kthena=Kthena.MAIN,
+                kthena=Kthena.V1_1,
                 after=earlier,
                 cluster=ClusterSettings(context=name, dry_run=False) if self.setup.observes else None,
                 one_of_several=len(after) > 1,

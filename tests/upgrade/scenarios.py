@@ -23,9 +23,10 @@ RELEASE_GROUPS = (
 )
 NO_SURGE = "  capacity: {maxSurge: 0, maxUnavailable: 1}\n"
 DOWNTIME = "  capacity: {maxSurge: 0, maxUnavailable: 1, downtime: Accepted}\n"
-MAIN = {"kthena": "main"}
+V1_1 = {"kthena": "v1.1"}
+"""The releases up to 0.6.0 were recorded with `kthena: main`, for which this is the upgrade step."""
 COORDINATED = {"type: RoleRollingUpdate\n": "type: RoleRollingUpdate\n    roleCoordination: {maxSkew: 50%}\n"}
-KNOWS_COORDINATION = {**MAIN, "knownFields": ["spec.rolloutStrategy.roleCoordination"]}
+KNOWS_COORDINATION = {**V1_1, "knownFields": ["spec.rolloutStrategy.roleCoordination"]}
 SHARED_LABEL = {
     "      entryTemplate:\n": "      entryTemplate:\n        metadata: {labels: {app: chat}}\n",
     "modelserving.volcano.sh/name: chat": "app: chat",
@@ -143,11 +144,11 @@ def on_kthena_router(model, policy, replicas):
 
 
 SCENARIOS = {
-    "groups": Scenario("14-in-place", {"policy.yaml": PRESETS}, MAIN),
+    "groups": Scenario("14-in-place", {"policy.yaml": PRESETS}, V1_1),
     "groups-default": Scenario("14-in-place"),
-    "roles": Scenario("02-role-by-role", settings=MAIN),
+    "roles": Scenario("02-role-by-role", settings=V1_1),
     "roles-default": Scenario("02-role-by-role"),
-    "traffic": Scenario("05-canary-by-requests", {"rollout.yaml": PRESETS}, MAIN),
+    "traffic": Scenario("05-canary-by-requests", {"rollout.yaml": PRESETS}, V1_1),
     "traffic-default": Scenario("05-canary-by-requests"),
     "parallel": Scenario("07-parallel", {"policy.yaml": PRESETS}),
     "graph": Scenario("04-dynamo-graph", {"rollout.yaml": GRAPH_POLICY + PRESETS}),
@@ -188,7 +189,7 @@ SCENARIOS = {
     "queued": Scenario("07-parallel", {"policy.yaml": PRESETS}, follows_staging=True),
     "overridden": Scenario("07-parallel", follows_staging=True, overridden_step="1"),
     "vetoed": Scenario("07-parallel", edited_after_abort=TWO_GPUS),
-    "fewer-groups": Scenario("14-in-place", settings=MAIN, edited={"replicas: 4": "replicas: 3"}),
+    "fewer-groups": Scenario("14-in-place", settings=V1_1, edited={"replicas: 4": "replicas: 3"}),
     "fewer-parallel": Scenario("07-parallel", edited={"replicas: 4": "replicas: 3"}),
     "resized": Scenario("07-parallel", edited={**TWO_GPUS, "replicas: 4": "replicas: 2"}),
     "resized-limits": Scenario(
@@ -240,7 +241,7 @@ SCENARIOS = {
     "cluster-rounds": Scenario(
         "05-canary-by-requests",
         {"rollout.yaml": f"  proof: Cluster\n{QUERY}"},
-        MAIN,
+        V1_1,
         cluster=True,
         replaced={"  - {name: canary": "  # ", "  - {name: tenth": "  # "},
         awaited_keys=("goal",),
@@ -250,7 +251,7 @@ SCENARIOS = {
         **on_kthena_router("postponed", f"  gate: Once\n{NO_SURGE}", 2), lacks_room=True
     ),
     "cluster-downtime": Scenario(**on_kthena_router("downtime", DOWNTIME, 1), lacks_room=True),
-    "cluster-groups": Scenario("14-in-place", {"policy.yaml": QUERY}, MAIN, cluster=True),
+    "cluster-groups": Scenario("14-in-place", {"policy.yaml": QUERY}, V1_1, cluster=True),
     "cluster-graph-traffic": Scenario("06-graph-by-requests", {"rollout.yaml": QUERY}, cluster=True),
     "cluster-graph-in-place": Scenario(
         "04-dynamo-graph",

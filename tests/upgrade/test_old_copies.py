@@ -123,7 +123,7 @@ class Regions:
                 "after": [] if name == "staging" else ["staging"],
                 "source": {"url": str(team.source), "paths": [f"specs/{name}"]},
                 "output": {"url": str(team.output), "root": name},
-                "kthena": "main",
+                "kthena": "v1.1",
             }
             for name in self.NAMES
         ]

@@ -43,7 +43,7 @@ def test_a_rollout_under_the_former_default_waits_for_the_setting(name, tmp_path
     assert stage.gates() == []
     assert "`kthena:`" in status_of(workload).message
 
-    stage.settings["pipelines"][0]["kthena"] = "main"
+    stage.settings["pipelines"][0]["kthena"] = "v1.1"
     assert stage.until("Stable").state.stable == workload.state.candidate
 
 
@@ -81,7 +81,7 @@ def test_render_finds_the_revision_of_an_ordinal_while_the_version_is_unknown(tm
 
 def test_a_merged_single_step_stays_when_a_version_with_steps_is_named(tmp_path):
     snapshot = BY_NAME["f067b3e-groups-default-update-gate-all"]
-    stage = restore(snapshot, tmp_path, kthena="main")
+    stage = restore(snapshot, tmp_path, kthena="v1.1")
     stage.merge()
     stage.until("Stable")
     assert stage.merged == ["all", "complete"]
@@ -92,10 +92,10 @@ def test_an_open_single_step_narrows_when_a_version_with_steps_is_named(tmp_path
     world.configure(kthena=None)
     scenarios.offered(world)
     assert recorded_profile(world) == "v1.0"
-    world.configure(kthena=Kthena.MAIN)
+    world.configure(kthena=Kthena.V1_1)
     world.settle()
     scenarios.merged(world, "-1-")
-    assert (partition(world), recorded_profile(world)) == ("3", "main")
+    assert (partition(world), recorded_profile(world)) == ("3", "v1.1")
 
 
 def recorded_profile(world):

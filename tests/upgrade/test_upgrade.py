@@ -42,7 +42,7 @@ def metrics_url(tmp_path_factory):
 def stage(snapshot, tmp_path, request, monkeypatch):
     """The snapshot after the documented upgrade step: the settings name the version that was the default."""
     assumed = snapshot.release == "19c8bc9" and snapshot.scenario.endswith("-default")
-    stage = restore(snapshot, tmp_path, **({"kthena": "proposal"} if assumed else {}))
+    stage = restore(snapshot, tmp_path, **({"kthena": "v1.1"} if assumed else {}))
     if not SCENARIOS[snapshot.scenario].cluster:
         yield stage
         return
@@ -71,7 +71,7 @@ def expected_specs(snapshot, stage, commit):
         (spec,) = specs.values()
         spec["template"]["roles"][1]["maxUnavailable"] = 1
     if (str(snapshot), commit) == ("19c8bc9-traffic-abort-gate-drained", snapshot.merged):
-        # This release ignored `kthena: main`, under which an abort ends without a partition.
+        # This release ignored `kthena: v1.1`, under which an abort ends without a partition.
         del specs["rollouts/serving/chat/capacity/modelserving.yaml"]["rolloutStrategy"]
     if (snapshot.scenario, snapshot.name) == ("graph-traffic", "first-gate-attach") and commit != "main":
         # The route is new, so its rule gets today's name.

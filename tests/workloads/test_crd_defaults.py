@@ -59,7 +59,7 @@ ALPHA = dgd.alpha_graph(
         )
     }
 )
-PROPOSED = ModelServingKind(CONTROLLERS[Kthena.PROPOSAL])
+PROPOSED = ModelServingKind(CONTROLLERS[Kthena.V1_1])
 EVERY = [
     pytest.param(KindChecker(PROPOSED), SERVING, serving_fields.crd_schema(), id="ModelServing"),
     pytest.param(KindChecker(DYNAMO_GRAPH), BETA, graph_fields.crd_schema(dgd.BETA), id="v1beta1"),

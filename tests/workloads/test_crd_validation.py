@@ -128,7 +128,7 @@ def test_a_field_of_a_newer_crd_is_refused_under_an_older_one(
 
 @pytest.mark.parametrize("path", ["spec.template.roles[0].fancy", "spec.template.roles[].fancy"])
 def test_extra_field_declared_in_the_settings_is_accepted_and_makes_a_revision(path: str) -> None:
-    kind = known_kinds(Kthena.MAIN, known_fields=[path])[
+    kind = known_kinds(Kthena.V1_1, known_fields=[path])[
         ms.KIND.api_versions[0].partition("/")[0], "ModelServing"
     ]
     fancy = KindChecker(kind).checked(ms.serving(ms.role(fancy=1), ms.role("prefill", plain=1)))

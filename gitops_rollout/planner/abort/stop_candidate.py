@@ -9,7 +9,6 @@ from gitops_rollout.planner.allocation.publish import (
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import PlanInput
-from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.live_ordinals import uncover_candidate
 from gitops_rollout.planner.strategies.parallel import sizing
@@ -91,19 +90,6 @@ def revert_shared_object(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
         return builder.with_partition({}, lowest)
     lowest = uncover_candidate(inputs, builder, lowest)
     return builder.with_partition(lowest, lowest)
-
-
-def reorder_roles_for_rollback(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Reorder stable's roles at the start of a rollback, if the controller would otherwise ignore it.
-
-    `State.turns` counts the reorderings, and rendering applies them.
-    """
-    previous = builder.previous
-    if previous is None or not builder.rolling_back or (previous.phase is RolloutPhase.ROLLING_BACK):
-        return builder  # not the first commit of a rollback
-    if not inputs.kind.guarantees(builder.state.accepted.controls).rollback_needs_reorder:
-        return builder
-    return builder.with_state(turns=previous.turns + 1)
 
 
 def _omits_partition(inputs: PlanInput, builder: PlanBuilder) -> bool:

@@ -477,7 +477,7 @@ class State:
     stables: tuple[str, ...] = ()
     """Former stable revisions, newest first. Those in the rollback window need only one gate."""
     turns: int = 0
-    """How often stable's roles were reordered to make the controller notice a rollback."""
+    """How often a release up to 0.6.0 reordered stable's roles. That order stays until stable changes."""
     released: tuple[str, ...] = ()
     """Like `Graph.released`, for a workload that is one object under its own name."""
     orphans: dict[str, Object] = field(default_factory=dict)

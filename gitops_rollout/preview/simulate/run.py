@@ -157,8 +157,6 @@ def _describe_blockage(world: World) -> str:
     for manifest in head.workloads if head is not None else ():
         if manifest in refused:
             return f"the API server refuses the published workload: {refused[manifest]}"
-    if world.controller.wedged:
-        return "the controller cannot rewrite its ControllerRevision, so it creates no more groups"
     return ""
 
 

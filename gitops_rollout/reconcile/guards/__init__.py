@@ -6,8 +6,7 @@ protocols in `surroundings`.
 - `controller_hold` stops a rollout that its controller's version cannot continue safely.
 - `former_names` postpones a restart that a kustomize rename would cause.
 - `recorded_budgets` leaves Grove's update budgets where an earlier release recorded them.
-- `stable_guard` keeps the pods of stable that nothing could replace. `stranded_senders` and `growth` find
-  the reasons for that.
+- `stable_guard` keeps the pods of stable that nothing could replace. `stranded_senders` finds the reasons.
 - `running_revisions` keeps the records of revisions that pods still run.
 - `dry_run` holds a step that the API server refuses.
 - `uncounted_groups` holds routed steps in place whose autoscaled groups no cluster shows.

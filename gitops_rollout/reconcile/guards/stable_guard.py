@@ -1,9 +1,8 @@
 """Hold a rollout that would take irreplaceable pods from stable, and warn of addresses that a rename removes.
 
-That is so if an object selects only those pods, or if stable could not grow again in an abort. Both depend on
-the revision that is offered and on the name of its object, so the workload is planned first, and planned
-again with the hold if there is a reason for one. The same look at the senders gives each revision's targets,
-and the ways in that bypass a generated route.
+That is so if an object selects only those pods. This depends on the revision that is offered and on the name
+of its object, so the workload is planned first, and planned again with the hold if there is a reason for one.
+The same look at the senders gives each revision's targets, and the ways in that bypass a generated route.
 """
 
 import json
@@ -18,16 +17,13 @@ from gitops_rollout.api.targets import TargetUse
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.senders import LiveSenders
-from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.plan import Plan
-from gitops_rollout.planner.state.gate import targets_former_stable
 from gitops_rollout.planner.state.inputs import PlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.parallel import sizing
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.planner.traffic.routing import wanted_route
-from gitops_rollout.reconcile.guards.growth import find_stalled_objects, growth_record_of
 from gitops_rollout.reconcile.guards.stranded_senders import (
     build_finder,
     check_senders,
@@ -115,17 +111,14 @@ def _guard_abort(
             uses[TargetUse(state.candidate or "", 100, hold)] = warning
     if uses or guarded is not inputs:
         planned = replan(_with_uses(guarded, uses))
-    location = WorkloadLocation(snapshot.output.repository, snapshot.output.root, inputs.key, found.kind)
-    notes = [
-        stalled.problem for stalled in find_stalled_objects(location, snapshot.output.head, planned, observer)
-    ]
+    notes: list[Problem] = []
     is_running = sizing.candidate_exists(planned.state)
     if uses and is_running:
         notes += uses.values()
         planned = replace(planned, stuck=planned.stuck or str(next(iter(uses)).hold))
     else:
         notes += warn_of_abandoned_senders(snapshot, found.kind, inputs.key, planned)
-    reads_cluster = observer is not None and (is_running or growth_record_of(found.kind, planned) is not None)
+    reads_cluster = observer is not None and is_running
     return replace(
         planned, notes=(*planned.notes, *notes), watches_cluster=planned.watches_cluster or reads_cluster
     )
@@ -141,19 +134,15 @@ def _guard_rollout(
     planned = found.plan
     state = planned.state
     kind = found.kind
-    location = WorkloadLocation(snapshot.output.repository, snapshot.output.root, inputs.key, kind)
-    senders = check_senders(snapshot, kind, location.key, planned, observer)
-    stalled = tuple(find_stalled_objects(location, snapshot.output.head, planned, observer))
+    senders = check_senders(snapshot, kind, inputs.key, planned, observer)
     all_stranded = [each for each in senders.stranded if not found.is_moved_by_user(each.sender.key)]
     all_stranded += found.find_address_callers()
     uses = dict(found.find_uses())
-    notes = [obstacle.problem for obstacle in all_stranded] + [obstacle.problem for obstacle in stalled]
+    notes = [obstacle.problem for obstacle in all_stranded]
     notes += filter(None, uses.values())
     notes += [stale.problem for stale in senders.stale]
-    notes += warn_of_abandoned_senders(snapshot, kind, location.key, planned)
-    reads_cluster = senders.read_cluster or (
-        observer is not None and growth_record_of(kind, planned) is not None
-    )
+    notes += warn_of_abandoned_senders(snapshot, kind, inputs.key, planned)
+    reads_cluster = senders.read_cluster
 
     holds = [_await_change(str(stranded.sender), stranded) for stranded in all_stranded]
     holds += filter(None, [found.find_unseen_route()])
@@ -164,18 +153,13 @@ def _guard_rollout(
         message = f"the removal of {name}, which would lose its target when the workload is renamed"
         holds.append(Hold(HoldKind.STABLE_NEEDED, message, (name,), remedy=f"Remove {name}"))
         notes.append(problem)
-    for obstacle in stalled:
-        if obstacle.is_stable and obstacle.is_observed and not targets_former_stable(state):
-            remedy = f"Run `{obstacle.fix_command}`"
-            message = f"{obstacle.name} to be able to grow again. {remedy}"
-            holds.append(Hold(HoldKind.STABLE_NEEDED, message, (obstacle.name,), remedy=remedy))
     if observer is not None and reads_cluster and observer.is_unreachable:
         # An outage must not lift a hold. Under Cluster proof, the gate waits for its facts anyway.
         if state.accepted.parsed_policy.proof is Proof.MANUAL:
             message = "the cluster, to check that the old pods can be removed"
             holds.append(Hold(HoldKind.CLUSTER_UNREACHABLE, message))
     elif senders.unreadable:
-        notes.append(_warn_unchecked(senders.unreadable, location.key.namespace))
+        notes.append(_warn_unchecked(senders.unreadable, inputs.key.namespace))
     if holds or uses:
         planned = replan(_with_uses(inputs.with_holds(*holds), uses))
     if not notes and not reads_cluster:

@@ -4,9 +4,7 @@ The planner, validation, `diff`, gate descriptions and the simulator all take th
 the table here. A "group" is a ServingGroup: one replica of the ModelServing, with pods of every role.
 
 Behaviour that has not been verified is assumed absent. The rows were observed on a real API server with
-v0.4.0 (2916fb7), v1.0.0 (2d67015), main as of 2026-08-21 (3cc0572) and v1.1.0 (24f0e136). The `proposal` row
-describes the original design of Kthena's semantic revisions. docs/reference/compatibility.md lists the
-evidence.
+v0.4.0 (2916fb7), v1.0.0 (2d67015) and v1.1.0 (24f0e136). docs/reference/compatibility.md lists the evidence.
 
 Groups are numbered by ordinal. Those below the partition stay on the old (stable) revision, and the others
 move to the new one (the candidate).
@@ -45,26 +43,10 @@ class KthenaBehavior:
 
     Otherwise nothing happens while the group still counts as stable.
     """
-    order_takes_back: bool
-    """Under RoleRollingUpdate, whether reordering stable's roles replaces exactly the candidate's pods."""
-    roles_born_split: bool
-    """Whether a group created during a rollout obeys the role partitions, rather than being all candidate."""
-    role_replicas_recorded: bool
-    """Whether a role's replicas can change safely.
-
-    Otherwise Kthena fails to rewrite its own ControllerRevision and stops creating groups.
-    """
-    protected_returns: bool
-    """Whether a group lost below the partition during a rollback always returns as stable.
-
-    In v1.1 it returns as the candidate if that had reached all groups.
-    """
     plugins_return: bool
     """Whether a group lost below the partition returns with its original plugins, not the current ones."""
     plugins_hashed: bool
     """Whether a change to the plugins alone starts an update. Otherwise a template must change too."""
-    status_true: bool
-    """Whether the status reliably shows which revision runs. Otherwise pods must be counted."""
     spelling_hashed: bool
     """Whether an equivalent spec in another spelling gets a new hash, and so restarts everything."""
     upgrade_restarts: bool
@@ -98,13 +80,8 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         ordinals_stay=False,
         role_partitions=False,
         roles_come_back=False,
-        order_takes_back=False,
-        roles_born_split=False,
-        role_replicas_recorded=True,
-        protected_returns=False,
         plugins_return=False,
         plugins_hashed=False,
-        status_true=False,
         spelling_hashed=True,
         upgrade_restarts=True,
     ),
@@ -114,28 +91,8 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         ordinals_stay=False,
         role_partitions=False,
         roles_come_back=False,
-        order_takes_back=False,
-        roles_born_split=False,
-        role_replicas_recorded=True,
-        protected_returns=False,
         plugins_return=False,
         plugins_hashed=False,
-        status_true=False,
-        spelling_hashed=True,
-        upgrade_restarts=True,
-    ),
-    Kthena.MAIN: KthenaBehavior(
-        version=Kthena.MAIN,
-        ordinals_stay=True,
-        role_partitions=True,
-        roles_come_back=False,
-        order_takes_back=True,
-        roles_born_split=False,
-        role_replicas_recorded=False,
-        protected_returns=False,
-        plugins_return=False,
-        plugins_hashed=False,
-        status_true=False,
         spelling_hashed=True,
         upgrade_restarts=True,
     ),
@@ -144,13 +101,8 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         ordinals_stay=True,
         role_partitions=True,
         roles_come_back=True,
-        order_takes_back=False,
-        roles_born_split=False,
-        role_replicas_recorded=True,
-        protected_returns=False,
         plugins_return=True,
         plugins_hashed=True,
-        status_true=False,
         spelling_hashed=False,
         upgrade_restarts=False,
         partition_by_ordinal=True,
@@ -162,23 +114,5 @@ CONTROLLERS: Mapping[Kthena, KthenaBehavior] = {
         updates_in_place=True,
         entry_address_built_in=False,
         coordinates_roles=True,
-    ),
-    Kthena.PROPOSAL: KthenaBehavior(
-        version=Kthena.PROPOSAL,
-        ordinals_stay=True,
-        role_partitions=True,
-        roles_come_back=True,
-        order_takes_back=False,
-        roles_born_split=True,
-        role_replicas_recorded=True,
-        protected_returns=True,
-        plugins_return=True,
-        plugins_hashed=True,
-        status_true=True,
-        spelling_hashed=False,
-        upgrade_restarts=False,
-        partition_by_ordinal=True,
-        history_kept=True,
-        keeps_current_revision=True,
     ),
 }

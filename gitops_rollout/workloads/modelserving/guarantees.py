@@ -2,7 +2,7 @@
 
 Some versions cannot hold a partition or roll back a role, which forces a rollout into a single step. This
 module turns the `KthenaBehavior` table into `ControllerGuarantees`, with the explanations that users see. It
-also holds the two spec transformations that account for such limits: reordering roles and swapping plugins.
+also holds two spec transformations: reordering roles and swapping plugins.
 
 Parking sets the partition of an idle workload to 100%, so that a Kthena upgrade restarts nothing.
 """
@@ -23,25 +23,19 @@ from gitops_rollout.workloads.modelserving.schema import DEFAULT_RECOVERY
 
 def guarantees_for(controls: Object, controller: KthenaBehavior, *, assumed: bool) -> ControllerGuarantees:
     """Return what `controller` guarantees for these controls. `assumed` means the version is a guess."""
-    by_role, role_count = rolls_by_role(controls), len(mapping(controls.get("roles")))
-    if why := _why_single_step(controller, by_role=by_role, roles=role_count):
+    by_role = rolls_by_role(controls)
+    if why := _why_single_step(controller, by_role=by_role):
         why = f"{why}. {_PARALLEL_HINT} {kthena_version_hint(controller, assumed=assumed)}"
     elif controller.coordinates_roles and coordination_in(controls) is not None:
         why = _COORDINATED
     return ControllerGuarantees(
         single_step_reason=why,
         can_raise_partition=controller.ordinals_stay,
-        # Restoring a role's template does not replace the candidate's pods, but reordering the roles does.
-        rollback_needs_reorder=by_role
-        and controller.order_takes_back
-        and not controller.roles_come_back
-        and role_count > 1,
         # Groups below the user's own partition may still carry an older hash, so that partition must stay to
         # protect them.
-        rollback_omits_partition=not controller.protected_returns
-        and not any(resolve_floors(controls).values()),
-        count_labels=None if controller.status_true else (f"{LABEL_PREFIX}name", f"{LABEL_PREFIX}role"),
-        candidate_lifetime=describe_candidate_lifetime(controls, controller),
+        rollback_omits_partition=not any(resolve_floors(controls).values()),
+        count_labels=(f"{LABEL_PREFIX}name", f"{LABEL_PREFIX}role"),
+        candidate_lifetime=describe_candidate_lifetime(controls),
         no_parking_reason=_why_no_parking(controller, by_role=by_role, assumed=assumed),
         needs_pod_history=controller.records_pod_revisions,
         autoscaling_risk=_describe_autoscaling_risk(controls, controller.limits_bounded or assumed),
@@ -89,25 +83,18 @@ _UNSAFE_STEPS = (
 )
 
 
-def _why_single_step(controller: KthenaBehavior, *, by_role: bool, roles: int) -> str:
+def _why_single_step(controller: KthenaBehavior, *, by_role: bool) -> str:
     """Explain why the rollout must be a single step, or return ""."""
     version = f"Kthena {controller.version}"
     if not by_role:
         return "" if controller.ordinals_stay else _ORDINALS_MOVE.format(version)
-    if not controller.role_partitions:
-        return _NO_PARTITIONS.format(version)
-    # A role rolls back by restoring its template (`roles_come_back`) or by reordering (`order_takes_back`).
-    if controller.roles_come_back:
-        return ""
-    if not controller.order_takes_back:
-        return _ROLE_ROLLBACK_UNTESTED.format(version)
-    return _ONE_ROLE.format(version) if roles < 2 else ""
+    return "" if controller.role_partitions else _NO_PARTITIONS.format(version)
 
 
 def advise_on_role_updates(controller: KthenaBehavior) -> str:
     """Name the strategy that restarts only the changed roles, and what it lacks beside Parallel."""
     lost = "the probe, traffic weights and an abort without a reload"
-    if _why_single_step(controller, by_role=True, roles=2):
+    if _why_single_step(controller, by_role=True):
         lost = f"steps, {lost}"
     return (
         f"On Kthena {controller.version}, `strategy: InPlace` with the rolloutStrategy RoleRollingUpdate "
@@ -125,16 +112,14 @@ def _why_no_parking(controller: KthenaBehavior, *, by_role: bool, assumed: bool)
     return ""
 
 
-def describe_candidate_lifetime(controls: Object, controller: KthenaBehavior) -> str:
+def describe_candidate_lifetime(controls: Object) -> str:
     """Return a phrase for how long an updated replica below the partition stays on the candidate."""
-    if controller.protected_returns:  # A replica lost below the partition returns as stable.
-        return "until it is re-created"
     policy = text(controls.get("recoveryPolicy")) or DEFAULT_RECOVERY
     if policy == "ServingGroupRecreate":
         return "until its group is re-created"
     return (
-        "until its whole group is re-created: a single pod restarts on the same revision (recoveryPolicy "
-        f"{policy})"
+        "until its whole group is re-created: one of several pods restarts on the same revision "
+        f"(recoveryPolicy {policy})"
     )
 
 
@@ -164,20 +149,12 @@ _COORDINATED = (
     "under roleCoordination Kthena paces the roles itself, and rejects partitions that are not the same "
     "percentage of every role: the revision rolls out in one step. For steps, write `strategy: Parallel`"
 )
-_ROLE_ROLLBACK_UNTESTED = (
-    "rolling a role back in mid-rollout is untested on {}: the revision rolls out in one step"
-)
-_ONE_ROLE = (
-    "with a single role, {} rolls nothing back before the rollout ends: the revision rolls out in one step. "
-    "A rollback during that step needs a restart of the replaced pods"
-)
 
 
 def reorder_roles(source_text: Object, permutation: int) -> Object:
     """Return the text with its roles in order number `permutation`, wrapping around after the last.
 
-    Order is not part of a revision, but a new order makes Kthena main notice a rollback under
-    RoleRollingUpdate.
+    Order is not part of a revision. See `State.turns`.
     """
     roles = roles_of(source_text)
     orders = list(islice(permutations(roles), 24))  # All orders of the four roles that the CRD allows.

@@ -10,11 +10,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.controllers import (
-    FORMER_DEFAULT,
     LATEST_KTHENA,
     NEWEST_KTHENA,
     Kthena,
-    parse_kthena_version,
 )
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object
@@ -34,7 +32,6 @@ from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS, Kthen
 from gitops_rollout.workloads.modelserving.guarantees import advise_on_role_updates
 from gitops_rollout.workloads.modelserving.manifest import ServingManifest
 from gitops_rollout.workloads.modelserving.observation import pod_labels
-from gitops_rollout.workloads.modelserving.observation.growth import RoleRecord
 from gitops_rollout.workloads.modelserving.observation.metrics import list_serving_exporters
 from gitops_rollout.workloads.modelserving.observation.observer import SERVING_OBSERVER, detect_kthena
 from gitops_rollout.workloads.modelserving.rendering import parallel, workload
@@ -66,6 +63,10 @@ from gitops_rollout.workloads.rendering.injection import Injection
 from gitops_rollout.workloads.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.workloads.values import without
 
+_FORMER_DEFAULT = "semantic"
+"""The profile of a rollout that our first release began without a configured version."""
+_FORMER_PROFILES = ("main", "proposal", _FORMER_DEFAULT)
+"""The builds before v1.1 that a rollout file may name. They had its steps, also for coordinated roles."""
 _IN_DOUBT = (
     "No Kthena version is known, so this is not published. On an older one, name it under `kthena:` in the "
     "settings, or by --kthena"
@@ -133,9 +134,9 @@ class ModelServingKind(Kind):
 
     @property
     def _planned_for(self) -> KthenaBehavior:
-        if self.planned_version:
-            return CONTROLLERS[parse_kthena_version(self.planned_version)]
-        return self.controller
+        if self.planned_version in _FORMER_PROFILES:
+            return replace(CONTROLLERS[Kthena.V1_1], coordinates_roles=False)
+        return CONTROLLERS[Kthena(self.profile)]
 
     def possible_profiles(self, recorded: str | None) -> Sequence[Kind]:
         """Return this kind under each Kthena version that a running rollout may have begun with.
@@ -144,11 +145,11 @@ class ModelServingKind(Kind):
         and of the current release of gitops-rollout come last, for a rollout that began with no version
         configured.
         """
-        recorded_names = [recorded] if recorded and recorded in (*Kthena, FORMER_DEFAULT) else []
+        recorded_names = [recorded] if recorded and recorded in (*Kthena, *_FORMER_PROFILES) else []
         # Precedence: the settings, then the version recorded in the rollout file, then the default.
         names = [*recorded_names, self.profile] if self.version_assumed else [self.profile, *recorded_names]
         return [
-            self._with_profile(name) for name in dict.fromkeys([*names, FORMER_DEFAULT, LATEST_KTHENA.value])
+            self._with_profile(name) for name in dict.fromkeys([*names, _FORMER_DEFAULT, LATEST_KTHENA.value])
         ]
 
     def _with_profile(self, name: str) -> Kind:
@@ -158,10 +159,11 @@ class ModelServingKind(Kind):
         if not self.version_assumed:
             # The settings name the version that runs now. Only the steps follow the earlier one.
             return replace(self, planned_version=name)
-        if name == FORMER_DEFAULT:
-            # The rollout began with no version configured, and there still is none, so it waits for the
-            # setting. An abort must work meanwhile: assume main, the only real Kthena that supports steps.
-            return replace(self, controller=CONTROLLERS[Kthena.MAIN], planned_version=name)
+        if name in _FORMER_PROFILES:
+            # One that began with no version configured waits for the setting. An abort must work meanwhile,
+            # so assume v1.1, the only Kthena that supports steps.
+            newest, is_assumed = CONTROLLERS[Kthena.V1_1], name == _FORMER_DEFAULT
+            return replace(self, controller=newest, version_assumed=is_assumed, planned_version=name)
         # No version is configured, so trust that the one the rollout began under still runs.
         return replace(self, controller=CONTROLLERS[Kthena(name)], version_assumed=False)
 
@@ -251,17 +253,13 @@ class ModelServingKind(Kind):
         return _controls.raise_unavailable(controls, by, self.controller)
 
     def hold_loosening(self, old: Object, new: Object) -> Object:
-        """Return the controls `new`, with the changes that are unsafe during a rollout reverted to `old`.
-
-        Which changes are unsafe depends on the Kthena version.
-        """
-        deferred, controller = _controls.defer_unsafe_changes(old, new, self.controller), self.controller
-        if _controls.rolls_by_role(deferred) and not controller.roles_born_split:
+        """Return the controls `new`, with the changes that are unsafe during a rollout reverted to `old`."""
+        deferred = _controls.defer_unsafe_changes(old, new, self.controller)
+        if _controls.rolls_by_role(deferred):
             # A group created now would ignore the role partitions.
             deferred = _controls.defer_scale_up(old, deferred)
         # Kthena's webhook may reject other counts of coordinated roles in mid-rollout, and so the abort too.
-        scales_roles = controller.role_replicas_recorded and coordination_in(deferred) is None
-        return deferred if scales_roles else _controls.defer_role_scaling(old, deferred)
+        return deferred if coordination_in(deferred) is None else _controls.defer_role_scaling(old, deferred)
 
     def without_replicas(self, controls: Object) -> Object:
         return _controls.without_replicas(controls)
@@ -455,18 +453,12 @@ class ParallelServingKind(ModelServingKind):
         return self.with_counts(without(controls, ("replicasFrom",)), observed_counts(controls))
 
     def hold_loosening(self, old: Object, new: Object) -> Object:
-        deferred = _controls.defer_unsafe_changes(old, new, self.controller)
-        return (
-            deferred
-            if self.controller.role_replicas_recorded
-            else _controls.defer_role_scaling(old, deferred)
-        )
+        return _controls.defer_unsafe_changes(old, new, self.controller)
 
     def guarantees(self, controls: Object) -> ControllerGuarantees:
         """Return the guarantees for objects that run one revision each, and only have to scale."""
         return ControllerGuarantees(
-            no_parking_reason=ModelServingKind.guarantees(self, controls).no_parking_reason,
-            growth_record=None if self.controller.role_replicas_recorded else RoleRecord(),
+            no_parking_reason=ModelServingKind.guarantees(self, controls).no_parking_reason
         )
 
     def parked(self, controls: Object) -> Object:

@@ -93,7 +93,7 @@ def list_printed(text):
 class Canary:
     def __init__(self, server, folder, metrics_url, route, *, applies, **policy):
         install_crds(server, KTHENA, *ROUTES, *GATEWAYS, *MODEL_ROUTES)
-        settings = {"kthena": "main", "apply": applies, "metrics": {"url": metrics_url}}
+        settings = {"kthena": "v1.1", "apply": applies, "metrics": {"url": metrics_url}}
         self.stage = stage = new_stage(server, folder, "ModelServing", **settings)
         stage.now = datetime.now(UTC) - timedelta(minutes=50)
         stage.settings["interval"] = "2m"

@@ -104,7 +104,7 @@ class Installation:
             "source": {"url": str(self.team.source)},
             "output": {"url": self.url, "caFile": authority, "flux": self.name == "flux"},
             "credentials": {"output": {"passwordFile": token}},
-            "kthena": "main",
+            "kthena": "v1.1",
             "apply": self.tool is None,
             "metrics": {"url": self.metrics_url},
             "cluster": {"context": "test", "kubeconfig": str(self.kubeconfig)},

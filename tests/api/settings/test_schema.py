@@ -28,7 +28,7 @@ pipelines:
   defaultPolicy: standard
   others: Ignore
   secrets: true
-  kthena: main
+  kthena: v1.1
   confirmDeletion: [ms/chat -n serving]
 identity: {name: Rollout Bot, mail: bot@example.test}
 interval: 5m
@@ -68,7 +68,7 @@ def test_full_settings_file_is_parsed() -> None:
         ("more", "specs"),
         "rollouts/staging",
     )
-    assert (parsed.others, parsed.secrets, parsed.kthena) == (PassthroughMode.IGNORE, True, Kthena.MAIN)
+    assert (parsed.others, parsed.secrets, parsed.kthena) == (PassthroughMode.IGNORE, True, Kthena.V1_1)
     assert (parsed.default_namespace, parsed.default_policy) == ("serving", "standard")
     assert parsed.confirm_deletion == ("ms/chat -n serving",)
     assert (config.identity.name, config.identity.mail) == ("Rollout Bot", "bot@example.test")

@@ -98,7 +98,7 @@ def test_wait_for_check_fails_when_no_check_is_pending(stable):
 def test_before_traffic_is_refused_on_a_gateway_without_header_routing(tmp_path):
     rollout = shutil.copytree(EXAMPLE / "specs", tmp_path / "specs") / "rollout.yaml"
     rollout.write_text(rollout.read_text().replace("backend: Service", "implementation: kthena-router"))
-    result = run("validate", rollout.parent, "--kthena", "main")
+    result = run("validate", rollout.parent, "--kthena", "v1.1")
     assert (result.code, "beforeTraffic needs the canary header" in result.err) == (3, True)
 
 

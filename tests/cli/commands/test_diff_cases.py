@@ -96,7 +96,7 @@ REFUSAL_CASES = [
 
 def diff(number: str, old: str, new: str, *options: str) -> CommandResult:
     folder = case(next(iter(SHARED.glob(f"cases/{number}-*"))).name if SHARED.exists() else number)
-    return run("diff", folder / f"{old}.yaml", folder / f"{new}.yaml", "--kthena", "main", *options)
+    return run("diff", folder / f"{old}.yaml", folder / f"{new}.yaml", "--kthena", "v1.1", *options)
 
 
 def only_workload(result: CommandResult) -> Any:

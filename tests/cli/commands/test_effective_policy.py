@@ -114,7 +114,7 @@ def test_diff_shows_a_weakened_check_and_a_removed_route(tmp_path):
     lax = json.dumps(rollout({"checks": [{**ERRORS, "engine": "vllm", "max": "50%"}]}))
     old = write(tmp_path / "old", {"chat.yaml": serving(), "own.yaml": strict})
     new = write(tmp_path / "new", {"chat.yaml": serving(), "own.yaml": lax})
-    shown = run("diff", old, new, "--kthena", "main").out
+    shown = run("diff", old, new, "--kthena", "v1.1").out
     assert "policy/checks[errors].max: 0.01 → 0.5" in shown
     assert "policy/gateway: chat" in shown
 

@@ -9,7 +9,7 @@ WORKLOAD_A = ("ms/a", "-n", "serving")
 
 
 def run_with_gate_groups(team: Team, *words: str) -> CommandResult:
-    pipeline = {"source": {"url": str(team.source)}, "output": {"url": str(team.output)}, "kthena": "main"}
+    pipeline = {"source": {"url": str(team.source)}, "output": {"url": str(team.output)}, "kthena": "v1.1"}
     settings = {"cache": str(team.folder / "cache"), "pipelines": [{**pipeline, "gateGroup": True}]}
     (team.folder / "settings.yaml").write_text(json.dumps(settings), encoding="utf-8")
     return run(*words, "--config", team.folder / "settings.yaml")

@@ -51,7 +51,7 @@ def test_no_example_has_a_field_without_effect():
     plain = [folder for folder in folders if not any(path.is_relative_to(folder) for path in rendered)]
     assert plain
     for folder in plain:
-        warnings = run("validate", folder, "--kthena", "main", "-o", "json").json["warnings"]
+        warnings = run("validate", folder, "--kthena", "v1.1", "-o", "json").json["warnings"]
         assert [
             warning for warning in warnings if warning["code"] in ("FIELD_INEFFECTIVE", "POLICY_UNUSED")
         ] == []

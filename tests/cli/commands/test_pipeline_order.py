@@ -22,7 +22,7 @@ def write_settings(team: Team) -> Path:
     """Write settings for staging and production, each with its own source folder and output root."""
     lines = [f"cache: {team.folder / 'cache'}", "pipelines:"]
     for name, after in (("staging", "[]"), ("production", "[staging]")):
-        lines += [f"- name: {name}", f"  after: {after}", "  kthena: main", "  configMaps: Versioned"]
+        lines += [f"- name: {name}", f"  after: {after}", "  kthena: v1.1", "  configMaps: Versioned"]
         lines += [f"  source: {{url: '{team.source}', paths: [{name}]}}"]
         lines += [f"  output: {{url: '{team.output}', root: {name}}}"]
     path = team.folder / "settings.yaml"

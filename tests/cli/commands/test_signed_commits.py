@@ -30,7 +30,7 @@ def signing(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, str]:
 def run_with_settings(team: Team, settings: dict[str, object], *words: object) -> CommandResult:
     """Run a command with these top-level settings. The `source` entry is added to the pipeline's source."""
     source = {"url": str(team.source), **dict(settings.pop("source", {}))}  # type: ignore[call-overload]
-    pipeline = {"source": source, "output": {"url": str(team.output)}, "kthena": "main"}
+    pipeline = {"source": source, "output": {"url": str(team.output)}, "kthena": "v1.1"}
     document = {"cache": str(team.folder / "cache"), "pipelines": [pipeline], **settings}
     (team.folder / "settings.yaml").write_text(json.dumps(document), encoding="utf-8")
     return run(*words, "--config", team.folder / "settings.yaml")

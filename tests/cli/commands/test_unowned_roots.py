@@ -20,7 +20,7 @@ def configure(team, roots, **output):
             "name": name,
             "source": {"url": str(team.source)},
             "output": {"url": str(team.output), "root": root, **output},
-            "kthena": "main",
+            "kthena": "v1.1",
         }
         for name, root in roots.items()
     ]

@@ -135,7 +135,7 @@ def test_status_shows_the_abort_command_for_a_soaking_workload(asked: Team) -> N
     assert health == "Status:  ◐ Progressing. Soaking, 30m left"
     assert following.startswith("Next:")
     assert command.startswith("  gitops-rollout abort ms/a-rather-long-name -n serving --source ")
-    assert command.endswith("--kthena main")
+    assert command.endswith("--kthena v1.1")
     assert result.last == "State:   Soaking"
 
 

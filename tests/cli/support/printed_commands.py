@@ -20,7 +20,7 @@ def configure(folder: Path) -> None:
     pipelines = [
         {
             "name": name,
-            "kthena": "main",
+            "kthena": "v1.1",
             "source": {"url": str(folder / "specs.git"), "paths": paths},
             "output": {"url": str(folder / "output.git"), "branch": name},
         }

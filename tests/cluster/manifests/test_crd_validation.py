@@ -12,7 +12,7 @@ from gitops_rollout.workloads.rendering.injection import Injection
 from tests.api.spellings import RESPELT_POLICIES, document
 from tests.project.checkout import ROOT
 from tests.servers.api_server import ApiServer
-from tests.servers.crds import DYNAMO, NEXT_KTHENA, PLURALS, install_crds
+from tests.servers.crds import DYNAMO, KTHENA, PLURALS, install_crds
 from tests.shared import shared
 
 STRICTER = {
@@ -30,14 +30,14 @@ quantities, missing roles.
 @pytest.fixture(scope="module")
 def kinds(server: ApiServer) -> ApiServer:
     """The server with the newest CRDs of Kthena and Dynamo."""
-    install_crds(server, NEXT_KTHENA, DYNAMO)
+    install_crds(server, KTHENA, DYNAMO)
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": "serving"}})
     return server
 
 
 def render_if_valid(value: Any) -> Any:
     """Return the manifest that we would publish for a spec, or None if we reject the spec."""
-    kind = known_kinds(Kthena.PROPOSAL)[value["apiVersion"].partition("/")[0], value["kind"]]
+    kind = known_kinds(Kthena.V1_1)[value["apiVersion"].partition("/")[0], value["kind"]]
     spec = kind.check(value, "serving").spec
     if spec is None:
         return None

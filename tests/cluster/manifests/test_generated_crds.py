@@ -11,7 +11,7 @@ import pytest
 from gitops_rollout.api.semantics.crd_definition import compact_schema
 from tests.programs import program
 from tests.project.checkout import ROOT, checkout_files, path_id
-from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, MODEL_ROUTES, NEXT_KTHENA, ROUTES, read_crd
+from tests.servers.crds import DYNAMO, GATEWAYS, KTHENA, MODEL_ROUTES, ROUTES, read_crd
 from tests.servers.generated_crds import expand_schema, generate_crd
 from tests.shared import shared
 
@@ -37,9 +37,7 @@ def test_expanding_a_bundled_schema_loses_nothing(path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "file", [KTHENA, NEXT_KTHENA, DYNAMO, *ROUTES, *MODEL_ROUTES, *GATEWAYS], ids="/".join
-)
+@pytest.mark.parametrize("file", [KTHENA, DYNAMO, *ROUTES, *MODEL_ROUTES, *GATEWAYS], ids="/".join)
 def test_a_stand_in_has_upstream_s_name_scope_and_versions(file):
     def outline(crd):
         spec = crd["spec"]

@@ -38,7 +38,7 @@ def test_avoided_gpu_minutes_use_the_observed_startup_time(server: ApiServer, tm
     pipeline: Any = {
         "source": {"url": str(team.source)},
         "output": {"url": str(team.output)},
-        "kthena": "main",
+        "kthena": "v1.1",
         "cluster": {"context": "test", "kubeconfig": str(tmp_path / "kubeconfig"), "observe": False},
     }
     settings: Any = {"cache": str(tmp_path / "cache"), "listen": "127.0.0.1:0", "pipelines": [pipeline]}

@@ -84,7 +84,7 @@ def test_first_service_of_a_graph_serves_through_every_rollout(server, tmp_path)
 
 def test_abort_returns_the_users_service_to_stable_over_a_manual_edit(server, tmp_path):
     install_crds(server, KTHENA)
-    stage = new_stage(server, tmp_path, SERVING, apply=True, kthena="main")
+    stage = new_stage(server, tmp_path, SERVING, apply=True, kthena="v1.1")
     files = {"chat": model_serving(replicas=2, app="chat"), "service": service({"app": "chat"})}
     callers = start(stage, KthenaPlayers(stage), "chat", **files)
 

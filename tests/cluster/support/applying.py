@@ -75,7 +75,7 @@ class ApplyingPipeline:
             "source": {"url": str(self.team.source)},
             "output": {"url": str(self.team.output)},
             "name": self.namespace,
-            "kthena": "main",
+            "kthena": "v1.1",
             "apply": True,
             "cluster": {
                 "context": "test",

@@ -38,7 +38,7 @@ MANAGED_POLICY = routed_policy(
 class KindWithWorkerRole(ModelServingKind):
     """A ModelServing kind whose only role counts as a worker, so that router policies apply to it."""
 
-    controller: KthenaBehavior = CONTROLLERS[Kthena.MAIN]
+    controller: KthenaBehavior = CONTROLLERS[Kthena.V1_1]
 
     def roles(self, text: Object) -> Mapping[str, str]:
         return {"decode": "worker"}

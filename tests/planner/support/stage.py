@@ -39,7 +39,7 @@ ROOT = "out"
 HOME = f"{ROOT}/serving/chat"
 FILE = f"{HOME}/rollout.yaml"
 OBJECT = f"{HOME}/capacity/modelserving.yaml"
-KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.MAIN], version_assumed=False)
+KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False)
 
 
 def steps(*shares: int | str, soak: int = 0) -> Policy:

@@ -31,7 +31,7 @@ def pods_never_heal(monkeypatch):
 def moments(replicas, by_role):
     if by_role:  # earlier versions do not roll roles back
         return moments_of_rollout(role_source(ALONE, ("decode",), 1, OBSERVED, Kthena.V1_1))
-    return moments_of_rollout(serving_source("observed", replicas, kthena=Kthena.MAIN))
+    return moments_of_rollout(serving_source("observed", replicas, kthena=Kthena.V1_1))
 
 
 def describe_groups(snapshot):

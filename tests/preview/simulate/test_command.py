@@ -50,7 +50,7 @@ def test_change_is_simulated_to_completion(files: Path) -> None:
 
 
 def test_merged_gates_follow_the_policy(files: Path) -> None:
-    result = simulate(files, "--kthena", "main", "--policy", str(files / "routed.yaml"), "-o", "json")
+    result = simulate(files, "--kthena", "v1.1", "--policy", str(files / "routed.yaml"), "-o", "json")
     merged = [row["does"] for row in json.loads(result.stdout)["timeline"] if row["who"] == "people"]
     assert [action.removeprefix("merges ") for action in merged] == ["attach", *ALL_GATES]
 
@@ -61,7 +61,7 @@ def test_canary_example_violates_no_invariant(files: Path, words: tuple[str, ...
     files.joinpath("before.yaml").write_bytes((specs / "chat.yaml").read_bytes())
     files.joinpath("after.yaml").write_bytes((specs / "chat.yaml").read_bytes().replace(b"0.10.1", b"0.10.2"))
     policies = [f"--policy={specs / name}.yaml" for name in ("rollout", "route", "picker")]
-    assert simulate(files, "--kthena", "main", *policies, *words).exit_code == 0
+    assert simulate(files, "--kthena", "v1.1", *policies, *words).exit_code == 0
 
 
 def test_docs_list_every_fault_and_invariant() -> None:
@@ -90,8 +90,8 @@ def test_json_has_the_result_and_the_figures(files: Path) -> None:
 
 
 def test_rollout_that_a_careless_user_has_blocked_fails(files: Path) -> None:
-    words = write_source(files, SCENARIOS["roles-main"])
-    result = simulate(files, *words, "--kthena", "main", "--faults", "all", "--seed", "1000002", "-o", "json")
+    words = write_source(files, SCENARIOS["roles-v1.1"])
+    result = simulate(files, *words, "--kthena", "v1.1", "--faults", "all", "--seed", "1000002", "-o", "json")
     report = json.loads(result.stdout)
     assert (result.exit_code, report["fine"], report["holds"]) == (1, False, None)
     assert "is not ready to merge" in report["unfinished"]
@@ -100,7 +100,7 @@ def test_rollout_that_a_careless_user_has_blocked_fails(files: Path) -> None:
 def test_workload_that_the_real_controller_refuses_fails_with_the_refusal(files: Path) -> None:
     words = write_source(files, role_source(PAIR, ("decode",)))
     with judge_by_default(Judge):  # the wrong version breaks an invariant on purpose
-        result = simulate(files, *words, "--kthena", "main", "--controller", "v1.0")
+        result = simulate(files, *words, "--kthena", "v1.1", "--controller", "v1.0")
     assert result.exit_code == 1
     assert "does not finish: the API server refuses the published workload" in " ".join(result.stdout.split())
 
@@ -112,7 +112,7 @@ def test_equal_seeds_give_equal_output(files: Path) -> None:
 
 def test_svg_is_well_formed_and_names_the_gates(files: Path) -> None:
     svg = files / "run.svg"
-    simulate(files, "--kthena", "main", "--policy", str(files / "routed.yaml"), "--svg", str(svg))
+    simulate(files, "--kthena", "v1.1", "--policy", str(files / "routed.yaml"), "--svg", str(svg))
     texts = [element.text for element in ElementTree.parse(svg).iter("{http://www.w3.org/2000/svg}text")]
     assert {"replicas", "traffic", "canary", "half-traffic", "complete"} <= set(texts)
 

@@ -3,13 +3,11 @@
 import pytest
 
 from gitops_rollout.api.controllers import Kthena
-from gitops_rollout.preview.simulate.controllers.protocol import DeathCause
 from gitops_rollout.preview.simulate.engine import Simulation
 from gitops_rollout.preview.simulate.faults import Faults
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, THIRD, SimulatedSource
 from tests.preview.simulate.judge.runs import prepare_simulation, run_simulation
 from tests.preview.simulate.support.graph_runs import WHOLE, beta, graph_source
-from tests.preview.simulate.support.policies import PLAIN
 from tests.preview.simulate.support.role_runs import PAIR, role_source
 from tests.preview.simulate.support.runs import run_findings, serving_source
 
@@ -46,8 +44,7 @@ def violated_invariants(simulation: Simulation) -> set[str]:
     [
         (Kthena.V0_4, ["all", "complete"]),
         (Kthena.V1_0, ["all", "complete"]),
-        (Kthena.MAIN, STEPS),
-        (Kthena.PROPOSAL, STEPS),
+        (Kthena.V1_1, STEPS),
     ],
 )
 def test_each_version_gets_only_the_steps_it_supports(version: Kthena, gates: list[str]) -> None:
@@ -58,7 +55,7 @@ def test_each_version_gets_only_the_steps_it_supports(version: Kthena, gates: li
 
 
 def test_explicit_in_place_strategy_equals_the_modelserving_default() -> None:
-    assert merged_gates(serving_source("named", kthena=Kthena.MAIN)) == STEPS
+    assert merged_gates(serving_source("named", kthena=Kthena.V1_1)) == STEPS
 
 
 @pytest.mark.parametrize("version", [*Kthena])
@@ -71,13 +68,13 @@ def test_repeated_rollouts_are_safe_with_the_right_version(version: Kthena) -> N
     )
 
 
-def test_release_mistaken_for_main_exceeds_max_unavailable() -> None:
-    mistaken = serving_source("plain", kthena=Kthena.MAIN, runs="v1.0")
+def test_v1_0_mistaken_for_v1_1_exceeds_max_unavailable() -> None:
+    mistaken = serving_source("plain", kthena=Kthena.V1_1, runs="v1.0")
     assert TOO_FEW in violated_invariants(roll_through(mistaken, BEFORE, AFTER, THIRD))
 
 
-def test_release_mistaken_for_main_refuses_role_partitions() -> None:
-    mistaken = role_source(PAIR, ("decode",), kthena=Kthena.MAIN)
+def test_v1_0_mistaken_for_v1_1_refuses_role_partitions() -> None:
+    mistaken = role_source(PAIR, ("decode",), kthena=Kthena.V1_1)
     mistaken.controller_version = "v1.0"
     assert REFUSED in violated_invariants(roll_through(mistaken, BEFORE, AFTER))
 
@@ -96,47 +93,23 @@ def half_way_and_back(source: SimulatedSource) -> Simulation:
     return simulation
 
 
-@pytest.mark.parametrize("version", [Kthena.MAIN, Kthena.PROPOSAL])
-def test_role_rollback_restarts_only_candidate_pods(version: Kthena) -> None:
-    simulation = half_way_and_back(role_source(PAIR, ("decode",), 2, kthena=version))
+def test_role_rollback_restarts_only_candidate_pods() -> None:
+    simulation = half_way_and_back(role_source(PAIR, ("decode",), 2))
     deleted = [death.pod for death in simulation.world.controller.deaths]
     assert (simulation._unfinished(), violated_invariants(simulation)) == ("", set())
     # In each group two decoders were updated, and the same two reverted.
     assert sorted(pod.place or 0 for pod in deleted) == [2, 2, 2, 2, 3, 3, 3, 3]
 
 
-def test_main_mistaken_for_proposal_leaves_candidate_pods_to_users() -> None:
-    mistaken = role_source(PAIR, ("decode",), 2, kthena=Kthena.PROPOSAL)
-    mistaken.controller_version = Kthena.MAIN
-    simulation = half_way_and_back(mistaken)
-    assert [death.cause for death in simulation.world.controller.deaths].count(DeathCause.SCALED) == 4
-
-
-@pytest.mark.parametrize("version", [Kthena.V1_0, Kthena.MAIN])
+@pytest.mark.parametrize("name", ["plain-v1.0", "plain"])
 @pytest.mark.parametrize("seed", range(3))
-def test_pod_death_during_rollback_does_not_revive_the_candidate(version: Kthena, seed: int) -> None:
-    assert run_findings(f"plain-{version}", "pod-deaths,orders,changes", seed) == []
+def test_pod_death_during_rollback_does_not_revive_the_candidate(name: str, seed: int) -> None:
+    assert run_findings(name, "pod-deaths,orders,changes", seed) == []
 
 
-@pytest.mark.parametrize("version", [Kthena.V1_0, Kthena.MAIN])
-def test_controller_upgrade_in_mid_run_breaks_no_invariant(version: Kthena) -> None:
-    assert run_findings(f"plain-{version}", "controller-upgrade", 1) == []
-
-
-@pytest.mark.parametrize(("parking", "restarted"), [(False, 4), (True, 0)])
-def test_parking_prevents_restarts_when_main_is_upgraded(parking: bool, restarted: int) -> None:
-    source = serving_source("plain", kthena=Kthena.MAIN)
-    policy = f"{PLAIN}  parking: {str(parking).lower()}\n".encode()
-    simulation = roll_through(
-        SimulatedSource(source.manifests, source.file_names, {"policy.yaml": policy}, Kthena.MAIN),
-        BEFORE,
-        AFTER,
-    )
-    simulation.world.controller.upgrade()
-    for _ in simulation._calm():
-        pass
-    why = [death.cause for death in simulation.world.controller.deaths]
-    assert (why.count(DeathCause.RENAMED), violated_invariants(simulation)) == (restarted, set())
+@pytest.mark.parametrize("name", ["plain-v1.0", "plain"])
+def test_controller_upgrade_in_mid_run_breaks_no_invariant(name: str) -> None:
+    assert run_findings(name, "controller-upgrade", 1) == []
 
 
 @pytest.mark.parametrize("way", ["managed", "grove", "lws"])

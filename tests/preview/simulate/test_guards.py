@@ -109,7 +109,7 @@ def test_a_dry_run_asks_the_simulated_webhook() -> None:
 
 
 def test_a_rollout_in_steps_stops_under_faults_when_the_controller_loses_them() -> None:
-    simulation = prepare_simulation(SCENARIOS["plain-main"], Faults.parse("lag,crash,two-services"), 1)
+    simulation = prepare_simulation(SCENARIOS["plain"], Faults.parse("lag,crash,two-services"), 1)
     simulation.chaos_steps, world = 120, simulation.world
     for snapshot in simulation.snapshots():
         if snapshot.state is not None and snapshot.state.candidate is not None:
@@ -135,7 +135,7 @@ def test_no_route_is_attached_under_faults_while_a_reference_cannot_follow(proof
     )
     files = {path: text.encode() for path, text in team.files(*objects, folder="").items()}
     manifests = {BEFORE: workload("a"), AFTER: workload("b")}
-    source = SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+    source = SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.V1_1)
     simulation = prepare_simulation(source, Faults.parse("lag,reorder,crash,two-services,careless"), 1)
     simulation.chaos_steps = 60
     assert not any(live.kind == "HTTPRoute" for seen in simulation.snapshots() for live in seen.live.values())

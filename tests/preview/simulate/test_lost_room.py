@@ -23,7 +23,7 @@ spec: {workload: ModelServing/chat, proof: Cluster, steps: [50%, 100%]}
 def source(kind, policy):
     manifests = {BEFORE: _manifest(kind, "a", 4), AFTER: _manifest(kind, "b", 4)}
     names = dict.fromkeys(manifests, "workload.yaml")
-    return SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.MAIN)
+    return SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.V1_1)
 
 
 def test_newer_commit_finishes_although_one_kind_of_worker_takes_all_spare_gpus():

@@ -38,7 +38,7 @@ def test_only_the_new_revision_loads_after_one_merge(tmp_path, kind, is_parallel
 
 
 def test_roles_that_woke_as_a_new_revision_can_get_more_groups():
-    simulation = prepare_simulation(SCENARIOS["roles-main"], Faults())
+    simulation = prepare_simulation(SCENARIOS["roles-v1.1"], Faults())
     world = simulation.world
     list(simulation.begin())
     pods_per_group = len(world.pods) // 3

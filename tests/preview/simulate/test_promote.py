@@ -49,7 +49,7 @@ APPROVAL_INVARIANTS = {
 def serving(policy: str, replicas: int = 4) -> SimulatedSource:
     manifests = {BEFORE: workload("a", replicas), AFTER: workload("b", replicas)}
     files = {"policy.yaml": policy.encode()}
-    return SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+    return SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.V1_1)
 
 
 def route_of(policy: str) -> str:

@@ -51,7 +51,7 @@ def start(kind, policy, spare_gpus, old, new, *, is_resized=True):
     }
     names = dict.fromkeys(manifests, "workload.yaml")
     return prepare(
-        SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.MAIN), spare_gpus
+        SimulatedSource(manifests, names, {"policy.yaml": policy.encode()}, Kthena.V1_1), spare_gpus
     )
 
 

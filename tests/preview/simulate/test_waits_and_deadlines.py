@@ -30,7 +30,7 @@ def simulation(policy, container="", new_gpus=1, spare_gpus=None, minutes=70, *,
         fields = f"name: main, resources: {{limits: {{nvidia.com/gpu: {gpus}}}}}, {container}"
         manifests[state] = workload(image, replicas).replace(b"name: main,", fields.encode())
     paths = dict.fromkeys(manifests, "workload.yaml")
-    source = SimulatedSource(manifests, paths, {"policy.yaml": policy.encode()}, Kthena.MAIN)
+    source = SimulatedSource(manifests, paths, {"policy.yaml": policy.encode()}, Kthena.V1_1)
     return prepare_simulation(source, Faults(), spare_gpus=spare_gpus, load_time=timedelta(minutes=minutes))
 
 

@@ -23,7 +23,7 @@ from tests.planner.support.stage import groups, roles
 from tests.preview.simulate.support.pickers import picker_graph
 
 LIMITS = st.sampled_from([None, 0, 1, 2, 3, "25%", "50%", "100%"])
-VERSIONS = st.sampled_from([Kthena.V1_0, Kthena.MAIN, Kthena.V1_1])
+VERSIONS = st.sampled_from([Kthena.V1_0, Kthena.V1_1])
 
 
 def without_none(**fields):

@@ -53,7 +53,7 @@ class ObservedPipeline:
         pipeline = {
             "source": {"url": str(team.source)},
             "output": {"url": str(team.output)},
-            "kthena": "main",
+            "kthena": "v1.1",
             "cluster": {"context": "test", "kubeconfig": str(kubeconfig), "observe": False},
         }
         return {"cache": str(team.folder / "cache"), "timeout": "5s", "pipelines": [pipeline]}

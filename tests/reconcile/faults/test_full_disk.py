@@ -44,7 +44,7 @@ def disk(tmp_path: Path) -> Iterator[Disk]:
     place = tmp_path / "disk"
     place.mkdir()
     team = create_team(tmp_path)
-    defaults = settings_from_urls(str(team.source), str(team.output), {"kthena": "main"})
+    defaults = settings_from_urls(str(team.source), str(team.output), {"kthena": "v1.1"})
     settings = replace(defaults, cache=str(place / "cache"), listen=("127.0.0.1", 0))
     with small_disk(place):
         yield Disk(place, team, ServiceJobs(ActiveSettings(settings)))

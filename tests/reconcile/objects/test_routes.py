@@ -50,7 +50,7 @@ def test_a_conflicting_user_route_is_unchanged_and_reported_by_once(world: World
     path = put_user_route(world, where, "chat-rollout")
     commit_routed_source(world)
     options = ("--source", world.source, "--output", world.output, "--cache", world.cache)
-    once = ("once", *options, "--kthena", "main")
+    once = ("once", *options, "--kthena", "v1.1")
     result = run(*once)
     assert (result.code, "ROUTE_NOT_OWNED" in result.err, path in result.err) == (3, True, True)
     published_path = path if where != "source" else TEAM_ROUTE.replace("-chat.", "-chat-rollout.")

@@ -57,7 +57,7 @@ class World:
             name="test",
             source=SourceSettings(url=str(self.source)),
             output=OutputSettings(url=str(self.output)),
-            kthena=Kthena.MAIN,
+            kthena=Kthena.V1_1,
         )
         self.settings = Settings(pipelines=(self.pipeline,), cache=str(self.cache), timeout=20)
 

@@ -70,7 +70,7 @@ def test_in_mid_rollout_an_upgrade_restarts_what_no_partition_protects(stable: T
     stable.commit({"chat.yaml": serving(image="engine:2", policy="steps")})
     stable("once")
     stable("gate", "approve", "ms/chat", "-n", "serving")
-    *_, pods, advice = run_doctor_upgrade(stable, "--kthena", "main")
+    *_, pods, advice = run_doctor_upgrade(stable, "--kthena", "v1.1")
     assert (pods, advice.startswith("finish or abort")) == (1, True)
 
 

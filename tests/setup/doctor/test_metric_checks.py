@@ -87,7 +87,7 @@ def test_each_cause_of_missing_data_is_named(tmp_path: Path) -> None:
 
     with prometheus.serve(tmp_path, history) as url:
         places = {"source": str(team.source), "output": str(team.output), "metrics": url}
-        pipeline = {"kthena": "main", **{name: {"url": place} for name, place in places.items()}}
+        pipeline = {"kthena": "v1.1", **{name: {"url": place} for name, place in places.items()}}
         settings = tmp_path / "settings.yaml"
         settings.write_text(json.dumps({"cache": str(tmp_path / "cache"), "pipelines": [pipeline]}))
         result = run("doctor", "--config", settings, "-o", "json")

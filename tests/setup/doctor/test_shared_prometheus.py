@@ -39,7 +39,7 @@ def test_only_workloads_that_can_collide_need_the_setting(tmp_path):
         pipelines = [
             {
                 "name": name,
-                "kthena": "main",
+                "kthena": "v1.1",
                 "source": {"url": str(team.source)},
                 "output": {"url": str(team.output)},
                 "metrics": {"url": url, "matchLabels": labels if name == "prod" else {}},

@@ -111,7 +111,7 @@ def test_doctor_reports_a_missing_helm_and_the_next_pass_notices_a_new_one(tmp_p
 def test_a_config_map_from_a_chart_is_versioned_by_its_data_alone(tmp_path):
     program("helm")
     team = create_team(tmp_path)
-    pipeline = {"source": {"url": str(team.source)}, "output": {"url": str(team.output)}, "kthena": "main"}
+    pipeline = {"source": {"url": str(team.source)}, "output": {"url": str(team.output)}, "kthena": "v1.1"}
     settings = tmp_path / "settings.json"
     content = {"cache": str(tmp_path / "cache"), "pipelines": [pipeline | {"configMaps": "Versioned"}]}
     settings.write_text(json.dumps(content), encoding="utf-8")

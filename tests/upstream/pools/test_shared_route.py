@@ -113,7 +113,7 @@ def serving(request, tmp_path, monkeypatch):
         pipeline = {
             "source": {"url": str(team.source)},
             "output": {"url": str(team.output)},
-            "kthena": "main",
+            "kthena": "v1.1",
             "cluster": {"context": "test", "kubeconfig": str(kubeconfig), "namespace": NAMESPACE},
             "apply": True,
         }

@@ -142,7 +142,7 @@ def serving(tmp_path, monkeypatch):
         pipeline = {
             "source": {"url": str(team.source)},
             "output": {"url": str(team.output)},
-            "kthena": "main",
+            "kthena": "v1.1",
             "cluster": {"context": "test", "kubeconfig": str(kubeconfig), "namespace": NAMESPACE},
             "apply": True,
         }

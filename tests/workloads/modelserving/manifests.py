@@ -43,8 +43,8 @@ def rolling(**config: Json) -> Object:
     return {"type": "ServingGroupRollingUpdate", "rollingUpdateConfiguration": dict(config)}
 
 
-KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.MAIN], version_assumed=False)
-_checker = KindChecker(ModelServingKind(CONTROLLERS[Kthena.PROPOSAL], version_assumed=False))
+KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False)
+_checker = KindChecker(ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False))
 checked, accepted, refused, warned = _checker.checked, _checker.accepted, _checker.refused, _checker.warned
 
 

@@ -14,7 +14,7 @@ from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.rendering.injection import Injection
 from tests.workloads.modelserving.manifests import BY_ROLE, accepted, role, rolling, serving
 
-KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.PROPOSAL], version_assumed=False)
+KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False)
 PLAIN = Injection({})
 
 

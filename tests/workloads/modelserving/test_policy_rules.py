@@ -36,7 +36,7 @@ def test_default_and_in_place_strategies_are_accepted(policy: Policy) -> None:
     assert not [*MODEL_SERVING.check_policy(accepted(serving()), policy)]
 
 
-RELEASES = [(Kthena.V1_0, True), (Kthena.V0_4, True), (Kthena.MAIN, False)]
+RELEASES = [(Kthena.V1_0, True), (Kthena.V0_4, True), (Kthena.V1_1, False)]
 
 
 @pytest.mark.parametrize(("version", "refused"), RELEASES)

@@ -55,7 +55,7 @@ SAME: dict[str, Edit] = {
 @pytest.mark.parametrize("edit", CHANGES.values(), ids=list(CHANGES))
 def test_spelling_that_changes_kthenas_hash_restarts_every_group(edit: Edit) -> None:
     assert restart_cost(edit) == (4, 2)
-    assert restart_cost(edit, Kthena.PROPOSAL) == (0, 0)
+    assert restart_cost(edit, Kthena.V1_1) == (0, 0)
 
 
 @pytest.mark.parametrize("edit", SAME.values(), ids=list(SAME))

@@ -95,10 +95,9 @@ def _compare_images_lines(key: WorkloadKey, context: GateContext) -> list[str]:
 
 def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> list[str]:
     """Ask the reviewer to count pods, because the workload's status does not show which revision runs."""
-    state, guarantees = context.state, context.kind.guarantees(context.state.accepted.controls)
+    state = context.state
     is_rollback = state.phase is RolloutPhase.ROLLING_BACK
     retired = state.candidate if is_rollback else state.stable
-    abort_again = f"run `gitops-rollout abort {context.cli_target}` again"
     lines = [
         CONFIRM_HEADING,
         "- all pods are ready;",
@@ -107,9 +106,6 @@ def _complete_by_pod_count(context: GateContext, pod_commands: list[str]) -> lis
         "Count the pods instead of reading the object's status: this Kthena version may report a revision as "
         "current before all pods run it.",
     ]
-    # This Kthena notices a rollback only when stable's roles are reordered.
-    if is_rollback and guarantees.rollback_needs_reorder:
-        lines.append(f"If pods remain for long, Kthena's controller has restarted: {abort_again}.")
     # An empty partition, unlike None, means that the rollback was published without one.
     no_partition = is_rollback and state.partition == {}
     if is_rollback and not no_partition:

@@ -108,13 +108,8 @@ def _give_up_candidate(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     if builder.state.is_postponed or builder.state.is_superseded:
         return causes.make_urgent(mark_aborted(inputs, builder))
     if _is_newly_vetoed(builder) and builder.state.rejected is None:
-        builder = mark_aborted(inputs, builder)
-    # A repeated abort. Raising `turns` reorders stable's roles, so that the controller sees a change.
-    return (
-        builder.with_state(turns=builder.state.turns + 1)
-        if _abort_reorders_roles(inputs, builder)
-        else builder
-    )
+        return mark_aborted(inputs, builder)
+    return builder
 
 
 def _is_newly_vetoed(builder: PlanBuilder) -> bool:
@@ -128,14 +123,6 @@ def mark_forced(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Record an `abort --force`, after which the candidate does not count as capacity."""
     is_forced = inputs.command is not None and inputs.command.force
     return causes.mark_failing(builder) if is_forced else builder
-
-
-def _abort_reorders_roles(inputs: PlanInput, builder: PlanBuilder) -> bool:
-    """Return whether another abort reorders the roles: a restarted controller may have missed the first."""
-    return (
-        builder.rolling_back
-        and inputs.kind.guarantees(builder.state.accepted.controls).rollback_needs_reorder
-    )
 
 
 def can_abort(builder: PlanBuilder) -> bool:

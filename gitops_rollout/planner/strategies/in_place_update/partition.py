@@ -7,7 +7,7 @@ partition has risen again.
 
 from dataclasses import replace
 
-from gitops_rollout.planner.abort.stop_candidate import reorder_roles_for_rollback, revert_shared_object
+from gitops_rollout.planner.abort.stop_candidate import revert_shared_object
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import PlanInput
@@ -26,7 +26,6 @@ def update_partition(inputs: PlanInput, builder: PlanBuilder, *, ends_at_floor: 
     # After a switch from the parallel strategy, keep only stable's object, under its existing name.
     if (graph := builder.state.graph(builder.state.stable)) is not None:
         builder = builder.with_state(graphs=(replace(graph, replicas=None),))
-    builder = reorder_roles_for_rollback(inputs, builder)
     state = builder.state
     if state.candidate is None:
         return builder.with_state(published=Published())

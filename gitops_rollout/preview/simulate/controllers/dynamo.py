@@ -60,7 +60,6 @@ class DynamoOperator:
     deaths: list[Death] = field(default_factory=list)
     prunes: bool = False
     """Whether the CRD lacks spec.rollout, so that the API server drops it."""
-    wedged: bool = False
     strays: frozenset[int] = frozenset()
     previous_templates: dict[ComponentKey, str] = field(default_factory=dict)
     """The template that each component ran before the current update."""

@@ -4,15 +4,13 @@ As in a StatefulSet, each group has an index (its ordinal), and the partition pr
 an update. The "update revision" is that of the spec, and the "current revision" the one that it replaces.
 The versions of Kthena treat ordinals and the partition differently:
 
-- `proposal` (proposed upstream, not released) uses absolute ordinals. A missing ordinal below the partition
-  is created from the current revision, and one at or above it from the update revision. Raising the partition
-  reverts no group. With no groups, the update revision becomes the current one.
-- v1.1 does the same. While outdated groups remain at or above the partition, it keeps `maxSurge` more groups
-  than desired. It deletes those once their successors are ready. A scale-down ignores the partition.
-- `main` protects groups by their position in the list, and takes the revision that most groups run as the
-  current one.
-- The releases create a replacement after the highest ordinal, but first fill every ordinal below the
-  partition.
+- v1.1 uses absolute ordinals. A missing ordinal below the partition is created from the current revision, and
+  one at or above it from the update revision. Raising the partition reverts no group. While outdated groups
+  remain at or above the partition, it keeps `maxSurge` more groups than desired. It deletes those once their
+  successors are ready. A scale-down ignores the partition.
+- The earlier versions protect groups by their position in the list, and take the revision that most groups
+  run as the current one. They create a replacement after the highest ordinal, but first fill every ordinal
+  below the partition.
 """
 
 from collections.abc import Mapping, Sequence
@@ -88,7 +86,7 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
 
     def tick(self, objects: Sequence[Manifest]) -> bool:
         self._desired = self._read(objects[0]) if objects else None
-        before, self.wedged = (dict(self.groups), self.current), False
+        before = (dict(self.groups), self.current)
         if self._desired is None:
             for ordinal in list(self.groups):
                 self._delete(ordinal, DeathCause.SCALED)
@@ -99,10 +97,10 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         replicas = self._desired.replicas
         # A scale-up makes regular groups of the surge.
         self.surge &= {group.uid for ordinal, group in self.groups.items() if ordinal >= replicas}
-        if self._scale(self._with_surge(self._desired)):
-            self._retire_surge(self._desired)
-            self._roll(self._desired)
-            self._update_current_revision(self._desired)
+        self._scale(self._with_surge(self._desired))
+        self._retire_surge(self._desired)
+        self._roll(self._desired)
+        self._update_current_revision(self._desired)
         self._forget_recovered()
         self._pods = None
         return before != (self.groups, self.current)
@@ -226,42 +224,29 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
             for ordinal in list_retired(marked, ready - (desired.replicas - desired.max_unavailable)):
                 self._delete(ordinal, DeathCause.SCALED)
 
-    def _scale(self, desired: DesiredGroups) -> bool:
-        """Create missing groups and delete surplus ones. Return False if the controller is wedged."""
-        # `proposal` and `main` reuse free ordinals. The releases, once a group is missing, refill all
-        # ordinals under the partition even if that makes too many groups, and add the others at the end.
-        if self.version.ordinals_stay:
-            return self._fill(desired) and self._shrink(desired)
-        lacks_groups = len(self.groups) < desired.replicas
-        below = [
-            ordinal for ordinal in range(desired.partition) if lacks_groups and ordinal not in self.groups
-        ]
-        return (
-            all(self._create_group(desired, ordinal) for ordinal in below)
-            and self._shrink(desired)
-            and self._extend(desired)
-        )
+    def _scale(self, desired: DesiredGroups) -> None:
+        """Create missing groups and delete surplus ones.
 
-    def _fill(self, desired: DesiredGroups) -> bool:
-        """Create the missing groups at the lowest free ordinals."""
-        free = [ordinal for ordinal in range(desired.replicas) if ordinal not in self.groups]
+        v1.1 reuses free ordinals. The earlier versions, once a group is missing, refill all ordinals under
+        the partition even if that makes too many groups, and add the others at the end.
+        """
         missing = max(0, desired.replicas - len(self.groups))
-        return all(self._create_group(desired, ordinal) for ordinal in free[:missing])
+        if self.version.ordinals_stay:
+            refilled = sorted(set(range(desired.replicas)) - self.groups.keys())[:missing]
+        else:
+            refilled = sorted(set(range(desired.partition)) - self.groups.keys()) if missing else []
+        for ordinal in refilled:
+            self._create_group(desired, ordinal)
+        self._shrink(desired)
+        while len(self.groups) < desired.replicas:
+            self._create_group(desired, max(self.groups, default=-1) + 1)
 
-    def _extend(self, desired: DesiredGroups) -> bool:
-        """Create the missing groups after the highest ordinal."""
-        first, missing = max(self.groups, default=-1) + 1, max(0, desired.replicas - len(self.groups))
-        return all(self._create_group(desired, ordinal) for ordinal in range(first, first + missing))
-
-    def _create_group(self, desired: DesiredGroups, ordinal: int) -> bool:
-        """Create a group. Return False if its ControllerRevision cannot be written."""
+    def _create_group(self, desired: DesiredGroups, ordinal: int) -> None:
         below = ordinal < desired.partition
         revision = self.current if below and self.current else desired.update_revision
-        # Only a group at or above the partition stores its revision, so a partition of 100% stores none.
-        # v1.1 and `proposal` store every update revision.
-        stores = revision == desired.update_revision and (not below or self.version.history_kept)
-        if stores and not self._store_revision(revision, desired.template):
-            return False
+        # Before v1.1, only a group at or above the partition stores its revision.
+        if revision == desired.update_revision and (not below or self.version.history_kept):
+            self._store_revision(revision, desired.template)
         self._mark_if_stray(revision, desired.update_revision)
         template, plugins = self._stored_template(revision, desired.template)
         made_from = template.identifier_with_plugins(plugins)
@@ -271,9 +256,8 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         if desired.surge and self._desired is not None and ordinal >= self._desired.replicas:
             self.surge |= {self._next_uid}
         self._next_uid += 1
-        return True
 
-    def _shrink(self, desired: DesiredGroups) -> bool:
+    def _shrink(self, desired: DesiredGroups) -> None:
         """Delete surplus groups: unprotected ones first, then unready ones, then the highest ordinals."""
         protected = self._protected_ordinals(desired) if self.version.scale_down_protects else frozenset()
         worst_last = sorted(
@@ -282,7 +266,6 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
         )
         for ordinal in worst_last[::-1][: max(0, len(worst_last) - desired.replicas)]:
             self._delete(ordinal, DeathCause.SCALED)
-        return True
 
     def _protected_ordinals(self, desired: DesiredGroups) -> frozenset[int]:
         """Return the ordinals that the partition protects: those below it, or the first in the list."""
@@ -316,7 +299,7 @@ class KthenaGroups(KthenaController[int, DesiredGroups]):
 
     def _update_current_revision(self, desired: DesiredGroups) -> None:
         """Update the current revision and the status."""
-        # Before v1.1 it follows from the running groups. Later versions wait for a complete update.
+        # Before v1.1 it follows from the running groups. v1.1 waits for a complete update.
         if not self.version.keeps_current_revision:
             self.current = current_revision(
                 self.current, desired.update_revision, [group.revision for group in self.groups.values()]

@@ -4,10 +4,8 @@ Kthena names each group template by a hash, which differs between its versions, 
 ControllerRevision under that name to re-create lost pods from. Its status names the "update revision", which
 is that of the spec, and the "current revision", which the update replaces.
 
-v1.1 and `proposal` (the design that it grew from) keep every revision in full. The other versions store
-only the roles, from the creation of the first group until the status no longer mentions the revision. Version
-`main` cannot overwrite a revision with different role counts, and stops creating groups ("is wedged") if it
-would have to.
+v1.1 keeps every revision in full. The earlier versions store only the roles, from the creation of the first
+group until the status no longer mentions the revision.
 """
 
 import hashlib
@@ -53,11 +51,6 @@ class GroupTemplate:
         return {text(role.get("name")): entry_labels(self.name, role) for role in self.roles}
 
     @cached_property
-    def revision_data(self) -> str:
-        """Return the data that Kthena stores in a ControllerRevision: the roles with counts and limits."""
-        return json.dumps(self.roles, sort_keys=True)
-
-    @cached_property
     def identifier(self) -> str:
         """Return the template identifier of a whole group, which ignores the order of the roles."""
         return self.identifier_with_plugins(self.plugins)
@@ -97,14 +90,12 @@ class KthenaController[Position, Desired]:
     """The label by which the policy adopts existing pods. Pods without a gitops-rollout label get it."""
     autoscaler_replicas: int = 1
     """The autoscaler's group count, used if the object sets no replicas."""
-    version: KthenaBehavior = CONTROLLERS[Kthena.PROPOSAL]
+    version: KthenaBehavior = CONTROLLERS[Kthena.V1_1]
     kind: str = KIND
     prunes: bool = False
     """Whether fields that the CRD lacks are dropped instead of refused."""
     deaths: list[Death] = field(default_factory=list)
     """All pod deletions so far, oldest first."""
-    wedged: bool = False
-    """Whether the last reconciliation stopped at a ControllerRevision that it could not overwrite."""
     strays: frozenset[int] = frozenset()
     """The UIDs of pods re-created from the live template because their own revision had been dropped."""
     surge: frozenset[int] = frozenset()
@@ -226,17 +217,9 @@ class KthenaController[Position, Desired]:
         hashed = plugins if self.version.plugins_hashed else None
         return f"{self.upgrades}:{json.dumps([list(roles), hashed], sort_keys=True)}"
 
-    def _store_revision(self, revision: str, template: GroupTemplate) -> bool:
-        """Store a ControllerRevision, unless it exists already.
-
-        If it exists with other role counts or limits, it stays as it is. A version without
-        `role_replicas_recorded` cannot go on from there: it sets `wedged` and returns False.
-        """
-        stored = self._stored_revisions.setdefault(revision, template)
-        self.wedged = (
-            not self.version.role_replicas_recorded and stored.revision_data != template.revision_data
-        )
-        return not self.wedged
+    def _store_revision(self, revision: str, template: GroupTemplate) -> None:
+        """Store a ControllerRevision. One that exists keeps its role counts and limits."""
+        self._stored_revisions.setdefault(revision, template)
 
     def _mark_if_stray(self, revision: str, update: str) -> None:
         """Mark the next pod as a stray if the revision that it should run is no longer stored."""
@@ -278,7 +261,7 @@ def _hash(revision: str) -> str:
 
 
 def current_revision(current: str, update: str, running: Iterable[str]) -> str:
-    """Return status.currentRevision as existing Kthena versions compute it.
+    """Return status.currentRevision as the versions before v1.1 compute it.
 
     It keeps its value `current` while an outdated group still runs that revision. Otherwise it becomes the
     most common revision among the outdated groups, or `update` if there are none. During a rollback the

@@ -3,16 +3,13 @@
 The replicas of a role are its instances, numbered by ordinal. The "update revision" is that of the spec, and
 the "current revision" the one that it replaces.
 
-In version `proposal` (proposed upstream, not released) each role has its own partition. The instances with
-the lowest ordinals are protected, and the others are replaced from the highest down, as many at a time as the
-role's maxUnavailable allows. Unchanged roles are left alone, and a role that was removed from the spec is
-deleted at once. A missing protected instance is re-created from the current revision, or from the one that
-its protected siblings run.
+In v1.1 each role has its own partition. The instances with ordinals below it are protected, and the others
+are replaced from the highest down, as many at a time as the role's maxUnavailable and maxSurge allow.
+Unchanged roles are left alone, and a role that was removed from the spec is deleted at once.
 
-Version `main` instead tracks one revision per group, which changes once no role of the group is outdated. It
-compares roles only in groups whose revision is not the update revision, re-creates missing protected
-instances from the group's revision, and creates new groups from the update revision. v1.1 creates
-groups and instances as `main` does, but compares the roles of every group, and adds `maxSurge` instances.
+Each group has one revision, which changes once none of its roles is outdated. A missing protected instance is
+re-created from that revision, and a new group from the update revision. The versions before v1.1 have no
+partitions, and compare roles only in groups whose revision is not the update revision.
 """
 
 from collections.abc import Mapping, Sequence
@@ -95,8 +92,6 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
     """Implements `SimulatedController` for one ModelServing that rolls by role."""
 
     instances: dict[InstancePosition, Instance] = field(default_factory=dict)
-    current: dict[str, InstanceTemplate] = field(default_factory=dict)
-    """The template of each role in the current revision."""
     revisions: dict[int, str] = field(default_factory=dict)
     """The revision that the controller believes each group runs, by group ordinal."""
     _object_name: str = ""
@@ -104,20 +99,21 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
 
     def tick(self, objects: Sequence[Manifest]) -> bool:
         desired = self._read(objects[0]) if objects else DesiredRoles(self._object_name, 0, {})
-        self._object_name, self._desired, self.wedged = desired.name, desired, False
-        before = (dict(self.instances), dict(self.current), dict(self.revisions))
+        self._object_name, self._desired = desired.name, desired
+        before = (dict(self.instances), dict(self.revisions))
         self.instances = {
             position: replace(instance, ticks_to_ready=count_down(instance.ticks_to_ready))
             for position, instance in self.instances.items()
         }
         self._shrink(desired)
-        if self._create_groups(desired):
-            self._create_instances(desired)
-            for group in sorted(self.revisions):
-                self._roll_group(desired, group)
-            self._update_current_revision(desired)
+        self._create_groups(desired)
+        self._create_instances(desired)
+        for group in sorted(self.revisions):
+            self._roll_group(desired, group)
+        current = current_revision(self.status[0], desired.update_revision, self.revisions.values())
+        self._write_status(current, desired.update_revision)
         self._forget_recovered(desired)
-        return before != (self.instances, self.current, self.revisions)
+        return before != (self.instances, self.revisions)
 
     @property
     def pods(self) -> tuple[Pod, ...]:
@@ -268,14 +264,8 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
         for group in groups:
             for name, role in desired.roles.items():
                 members = self._positions(group, name)
-                # Last, and so deleted first: ordinals at or above the partition, then unready instances.
                 worst_last = sorted(
-                    members,
-                    key=lambda position: (
-                        self.version.scale_down_protects and position[2] >= role.partition,
-                        self.instances[position].ticks_to_ready > 0,
-                        position,
-                    ),
+                    members, key=lambda position: (self.instances[position].ticks_to_ready > 0, position)
                 )
                 count = self._count_with_surge(group, name, role)
                 for position in worst_last[::-1][: max(0, len(worst_last) - count)]:
@@ -288,19 +278,13 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
             if other == group
         )
 
-    def _create_groups(self, desired: DesiredRoles) -> bool:
-        """Create missing groups at the lowest free ordinals.
-
-        Return False if their revision cannot be written.
-        """
-        if self.version.records_pod_revisions:
-            self._store_revision(desired.update_revision, desired.template)
+    def _create_groups(self, desired: DesiredRoles) -> None:
+        """Create missing groups at the lowest free ordinals."""
         free = [ordinal for ordinal in range(desired.groups) if ordinal not in self.revisions]
-        for group in free[: max(0, desired.groups - len(self.revisions))]:
-            if not self._store_revision(desired.update_revision, desired.template):
-                return False
-            self.revisions[group] = desired.update_revision
-        return True
+        created = free[: max(0, desired.groups - len(self.revisions))]
+        if created or self.version.records_pod_revisions:
+            self._store_revision(desired.update_revision, desired.template)
+        self.revisions |= dict.fromkeys(created, desired.update_revision)
 
     def _create_instances(self, desired: DesiredRoles) -> None:
         """Create missing instances at the lowest free ordinals. Instances with higher ordinals keep them."""
@@ -321,26 +305,12 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
                     self._next_uid += 1
 
     def _protected_template(self, desired: DesiredRoles, group: int, name: str) -> InstanceTemplate:
-        """Return the template for a new instance below the partition.
-
-        Version `main` uses the group's revision. Version `proposal` uses the current revision or, if that
-        already equals the update revision, the one that the protected siblings run.
-        """
-        role = desired.roles[name]
-        # `roles_born_split` (new groups obey the role partitions) holds only for `proposal`.
-        if not self.version.roles_born_split:
-            self._mark_if_stray(self.revisions[group], desired.update_revision)
-            recorded = self._stored_revisions.get(self.revisions[group], desired.template)
-            return self._role_template(
-                recorded if name in recorded.templates else desired.template, name, desired.template
-            )
-        current = self.current.get(name, role.update_template)
-        siblings = {
-            instance.template
-            for (_, other, ordinal), instance in self.instances.items()
-            if other == name and ordinal < role.partition and instance.template != role.update_template
-        }
-        return next(iter(siblings)) if current == role.update_template and len(siblings) == 1 else current
+        """Return the template for a new instance below the partition, which is that of its group."""
+        self._mark_if_stray(self.revisions[group], desired.update_revision)
+        recorded = self._stored_revisions.get(self.revisions[group], desired.template)
+        return self._role_template(
+            recorded if name in recorded.templates else desired.template, name, desired.template
+        )
 
     def _roll_group(self, desired: DesiredRoles, group: int) -> None:
         """Replace a group's outdated instances.
@@ -361,11 +331,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
 
     def _roll(self, role: DesiredRole, members: list[InstancePosition]) -> None:
         """Delete as many outdated, unprotected instances of one role as maxUnavailable allows."""
-        eligible = (
-            [position for position in members if position[2] >= role.partition]
-            if self.version.partition_by_ordinal
-            else members[role.partition :]
-        )
+        eligible = [position for position in members if position[2] >= role.partition]
         outdated = [
             position
             for position in eligible
@@ -389,21 +355,6 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
                 DeathCause.RENAMED if made_from == role.update_template.identifier else DeathCause.ROLLED,
             )
 
-    def _update_current_revision(self, desired: DesiredRoles) -> None:
-        """Make the update revision the current one once all instances are updated and ready."""
-        complete = len(self.revisions) == desired.groups and all(
-            self._count_ready(group, name, role.update_template.identifier) == role.replicas
-            for group in self.revisions
-            for name, role in desired.roles.items()
-        )
-        if complete or not self.current:
-            self.current = {name: role.update_template for name, role in desired.roles.items()}
-        status_current, _ = self.status
-        self._write_status(
-            current_revision(status_current, desired.update_revision, self.revisions.values()),
-            desired.update_revision,
-        )
-
     def _forget_recovered(self, desired: DesiredRoles) -> None:
         """Forget a dead instance once its role has enough ready instances again, or is gone."""
         for position in list(self._dead):
@@ -412,12 +363,8 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
             if role is None or group not in self.revisions or self._count_ready(group, name) >= role.replicas:
                 del self._dead[position]
 
-    def _count_ready(self, group: int, role: str, made_from: str = "") -> int:
-        """Count the ready instances of a role in a group, optionally only those of one template."""
-        members = [self.instances[position] for position in self._positions(group, role)]
-        return sum(
-            instance.ticks_to_ready == 0 and made_from in ("", instance.made_from) for instance in members
-        )
+    def _count_ready(self, group: int, role: str) -> int:
+        return sum(self.instances[position].ticks_to_ready == 0 for position in self._positions(group, role))
 
     def _delete(self, position: InstancePosition, why: DeathCause) -> None:
         self.deaths.append(Death(self._pod(position), why))

@@ -32,7 +32,6 @@ class PerObjectController:
     make_controller: Callable[[], SimulatedController]
     """Creates the controller for a new object."""
     prunes: bool = False
-    wedged: bool = False
     strays: frozenset[int] = frozenset()
     _each: dict[str, SimulatedController] = field(default_factory=dict)
     """The controllers by object name."""
@@ -64,7 +63,6 @@ class PerObjectController:
         ]
         for death in self.deaths[earlier:]:
             self._delete_by_label(death.pod)
-        self.wedged = any(controller.wedged for controller in self._each.values())
         self.strays = frozenset(
             self._uid_ranges[name] * _UIDS_PER_OBJECT + uid
             for name, controller in self._each.items()

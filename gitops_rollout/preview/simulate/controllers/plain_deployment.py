@@ -39,7 +39,6 @@ class DeploymentController:
     autoscaler_replicas: int = 1
     kind: str = KIND
     prunes: bool = False
-    wedged: bool = False
     strays: frozenset[int] = frozenset()
     deaths: list[Death] = field(default_factory=list)
     hurt: set[str] = field(default_factory=set)

@@ -91,8 +91,6 @@ class SimulatedController(Protocol):
 
     prunes: bool
     """Whether the live CRD silently drops the partition field, so that a new revision replaces all pods."""
-    wedged: bool
-    """Whether the controller has stopped reconciling and needs manual intervention."""
     strays: frozenset[int]
     """The UIDs of pods that were re-created from the wrong template, because the controller had dropped the
     revision of the pods that they replace.

@@ -34,7 +34,7 @@ def model_serving_refusals(manifest: Object, version: Kthena) -> Iterator[str]:
 
 
 def _limit_errors(limits: Object, count: int, version: Kthena, *, is_role: bool = False) -> Iterator[str]:
-    has_surge = version in (Kthena.V1_1, Kthena.PROPOSAL)
+    has_surge = version is Kthena.V1_1
     if limits.get("maxUnavailable") is None or (has_surge and not count):
         return
     unavailable = _scale(limits["maxUnavailable"], count, 1)

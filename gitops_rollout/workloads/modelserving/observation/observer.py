@@ -13,7 +13,6 @@ from gitops_rollout.api.controllers import Kthena, parse_kthena_version
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.api.json_values import text as as_string
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from gitops_rollout.workloads.modelserving.int_or_percent import resolve_up
 from gitops_rollout.workloads.modelserving.observation.pod_labels import LABEL_DOMAIN, REVISION_LABEL
 from gitops_rollout.workloads.modelserving.revision.canonical_form import (
@@ -126,9 +125,8 @@ class ServingObserver(WorkloadObserver):
     def versions(self, definition: Object) -> tuple[str, ...]:
         if crd_field_schema(definition, "spec", "rolloutStrategy", "updateMethod"):
             return (Kthena.V1_1,)
-        partitions = self.keeps_partitions(definition, {})
-        order = (Kthena.MAIN, Kthena.PROPOSAL, Kthena.V1_0, Kthena.V0_4)
-        return tuple(version for version in order if CONTROLLERS[version].role_partitions is partitions)
+        # Role partitions without `updateMethod` mark a build between two releases.
+        return () if self.keeps_partitions(definition, {}) else (Kthena.V1_0, Kthena.V0_4)
 
     def template(self, text: Object, pod: Object) -> Object:
         labels = mapping(at(pod, "metadata", "labels"))

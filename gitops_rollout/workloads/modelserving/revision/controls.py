@@ -11,7 +11,7 @@ present exactly if the source sets them.
 
 from collections.abc import Collection
 
-from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.controllers import NEWEST_KTHENA
 from gitops_rollout.api.json_values import Json, Object, at, mapping, with_at
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.workloads.guarantees import OrdinalScope
@@ -39,7 +39,7 @@ from gitops_rollout.workloads.rendering.metadata import publishable_metadata
 from gitops_rollout.workloads.values import explicit_count, read_count, without, without_nulls
 
 _ROLLING_LIMITS = ("maxUnavailable", "maxSurge")
-_KTHENA_MAIN = CONTROLLERS[Kthena.MAIN]
+_NEWEST = CONTROLLERS[NEWEST_KTHENA]
 
 
 def controls_of(manifest: Object) -> Object:
@@ -100,7 +100,7 @@ def _role_controls(role: Object, *, by_role: bool) -> Object:
     return without_nulls({"replicas": explicit_count(role.get("replicas"), DEFAULT_REPLICAS), **rolling})
 
 
-def without_defaults(controls: Object, controller: KthenaBehavior = _KTHENA_MAIN) -> Object:
+def without_defaults(controls: Object, controller: KthenaBehavior = _NEWEST) -> Object:
     """Drop explicit values that this controller version assumes anyway, to compare controls by effect."""
     roles, strategy = mapping(controls.get("roles")), mapping(controls.get("rolloutStrategy"))
     if controller.role_limit_defaulted:
@@ -228,7 +228,7 @@ def unit_counts(controls: Object) -> Thresholds:
     }
 
 
-def ordinal_scopes(controls: Object, controller: KthenaBehavior = _KTHENA_MAIN) -> dict[str, OrdinalScope]:
+def ordinal_scopes(controls: Object, controller: KthenaBehavior = _NEWEST) -> dict[str, OrdinalScope]:
     """Describe how many replicas move per ordinal, for the groups or for each role."""
     if rolls_by_role(controls):
         return {
@@ -280,7 +280,7 @@ def resolve_floors(controls: Object) -> Thresholds:
     }
 
 
-def defer_unsafe_changes(old: Object, new: Object, controller: KthenaBehavior = _KTHENA_MAIN) -> Object:
+def defer_unsafe_changes(old: Object, new: Object, controller: KthenaBehavior = _NEWEST) -> Object:
     """Return `new`, with the changes that would weaken protection during a rollout reverted to `old`.
 
     These are the strategy type together with the settings that depend on it, the recovery policy, and any

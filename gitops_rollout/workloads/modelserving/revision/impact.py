@@ -8,7 +8,6 @@ Warning codes:
     PARTITION_RAISED             raising the partition does not roll any pod back
     GROUPS_ROLL_TOGETHER         unchanged roles restart too
     PLUGINS_OF_TODAY             a stable group that is lost mid-rollout returns with the new plugins
-    NO_NEW_GROUPS                after this change, this Kthena version creates no more groups
     NOT_APPLIED_TO_RUNNING_PODS  the change affects only pods created from now on
     INACTIVE                     the change reaches no pod: an unused worker template or plugin
     SURGE                        maxSurge adds pods and GPUs during the update
@@ -43,17 +42,10 @@ from gitops_rollout.workloads.modelserving.revision.update_method import surge_w
 from gitops_rollout.workloads.values import problem
 
 
-def kthena_version_warnings(old: Spec, changes: SpecChanges, controller: KthenaBehavior) -> Iterator[Problem]:
-    """Warn about changes to plugins or role replicas that this Kthena version mishandles."""
+def kthena_version_warnings(changes: SpecChanges, controller: KthenaBehavior) -> Iterator[Problem]:
+    """Warn about changes to plugins that this Kthena version mishandles."""
     if any(_is_plugin_change(change) for change in changes.revision) and not controller.plugins_return:
         yield problem("plugins", "PLUGINS_OF_TODAY", _PLUGINS_MESSAGE.format(controller.version))
-    for change in changes.controls:
-        if change.path.endswith("/replicas") and not controller.role_replicas_recorded:
-            yield problem(
-                change.path,
-                "NO_NEW_GROUPS",
-                _NO_GROUPS_MESSAGE.format(controller.version, old.key.namespace, old.key.name),
-            )
 
 
 def _is_plugin_change(change: FieldChange) -> bool:
@@ -63,12 +55,6 @@ def _is_plugin_change(change: FieldChange) -> bool:
 _PLUGINS_MESSAGE = (
     "Kthena {} compares roles, not plugins, so it is the new revision label that restarts the pods. Until "
     "the rollout ends, a re-created group of stable gets the new plugins"
-)
-_NO_GROUPS_MESSAGE = (
-    "Kthena {} cannot update its record of these roles, so it creates no more groups of this revision. A "
-    "lost group stays missing, and a scale-up does nothing (observedGeneration stays behind). Change the "
-    "template, or run this between rollouts: `kubectl delete controllerrevisions -n {} -l "
-    "modelserving.volcano.sh/name={}`"
 )
 
 
@@ -123,18 +109,18 @@ def compute_impact(
 def _update_warnings(
     old: Spec, new: Spec, changes: SpecChanges, controller: KthenaBehavior
 ) -> Iterator[Problem]:
-    yield from _raised_partition_warnings(old.controls, new.controls, controller)
+    yield from _raised_partition_warnings(old.controls, new.controls)
     for change in changes.controls:
         if change.path.startswith(_PLACEMENT_PATHS):
             message = "running pods stay where they are; only new groups follow it"
             yield problem(change.path, "NOT_APPLIED_TO_RUNNING_PODS", message)
-    yield from kthena_version_warnings(old, changes, controller)
+    yield from kthena_version_warnings(changes, controller)
     for change in changes.inactive:
         message = "inactive: no pod reads it now, so nothing restarts and the revision stays"
         yield problem(change.path, "INACTIVE", message)
 
 
-def _raised_partition_warnings(old: Object, new: Object, controller: KthenaBehavior) -> Iterator[Problem]:
+def _raised_partition_warnings(old: Object, new: Object) -> Iterator[Problem]:
     """Warn that the ordinals which a raised partition newly covers are not rolled back.
 
     With 4 replicas, raising the partition from 1 to 3 names ordinals 1-2.
@@ -146,7 +132,7 @@ def _raised_partition_warnings(old: Object, new: Object, controller: KthenaBehav
             path = PARTITION_PATH if name == WHOLE else f"{name}/partition"
             message = (
                 f"partition {before[name]} -> {after[name]}: {_format_ordinals(before[name], last)} keep the "
-                f"revision that they run {describe_candidate_lifetime(new, controller)}; to roll back, "
+                f"revision that they run {describe_candidate_lifetime(new)}; to roll back, "
                 "revert the template in the source"
             )
             yield problem(path, "PARTITION_RAISED", message)

@@ -1,6 +1,6 @@
 """Count the pods and GPUs of a ModelServing that an update restarts, adds or removes.
 
-The module also predicts needless restarts. Kthena v0.4, v1.0 and main hash the roles as Go prints them, so
+The module also predicts needless restarts. Kthena v0.4 and v1.0 hash the roles as Go prints them, so
 the hash changes with the spelling of a quantity, an empty list or map in place of an absent one, and the
 order of roles. Plugins are not hashed. This was verified against v1.0.0; the source of v0.4 and main has the
 same function.

@@ -43,10 +43,11 @@ def find_changed_behavior(manifest: Object, old: KthenaBehavior) -> Iterator[str
     serving = ServingManifest(manifest)
     if serving.spec.get("recoveryPolicy") == "None":
         yield "under recoveryPolicy None, Kthena no longer deletes a failed pod"
-    if not old.ordinals_stay and not serving.by_role:
+    if not old.ordinals_stay:
         yield (
-            "a partition then protects only the ordinals below it. If Kthena has renumbered the groups in an "
-            "update, the first step of the next rollout replaces all those with higher numbers"
+            "a partition then protects only the ordinals below it. If Kthena has renumbered the "
+            f"{'instances' if serving.by_role else 'groups'} in an update, the first step of the next "
+            "rollout replaces all those with higher numbers"
         )
     unlimited = [
         role_name(role)

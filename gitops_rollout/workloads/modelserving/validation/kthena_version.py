@@ -168,10 +168,8 @@ _DEADLINE = "progressDeadlineSeconds"
 _WORKLOAD_REF, _USER_ANNOTATIONS = "workloadRef", "podCertificate.userAnnotations"
 _STRATEGY_FIELDS = ("updateMethod", _DEADLINE, "evictionStrategy", "roleCoordination")
 _VERSIONS_WITH_FIELD: Mapping[str, Sequence[Kthena]] = {
-    _SURGE: (Kthena.V1_1, Kthena.MAIN, Kthena.PROPOSAL),
-    _HISTORY: (Kthena.V1_1, Kthena.PROPOSAL),
     _ROLE_LIMIT: [version for version, controller in CONTROLLERS.items() if controller.role_limits],
-    **dict.fromkeys((*_STRATEGY_FIELDS, _WORKLOAD_REF, _USER_ANNOTATIONS), (Kthena.V1_1,)),
+    **dict.fromkeys((*_STRATEGY_FIELDS, _SURGE, _HISTORY, _WORKLOAD_REF, _USER_ANNOTATIONS), (Kthena.V1_1,)),
 }
 
 

@@ -14,7 +14,9 @@ from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, Route
 from gitops_rollout.workloads.routes.kthena.precedence import gateways_of, serves_any
 from gitops_rollout.workloads.routes.route_input import RouteInput
 
-NO_MODEL_SERVER = "Kthena's router sees only pods that a ModelServer selects, and answers 404 for all others"
+NO_MODEL_SERVER = (
+    "Kthena's router sees only pods that a ModelServer selects"
+)
 
 
 def why_overridden(

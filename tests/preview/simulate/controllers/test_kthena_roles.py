@@ -176,6 +176,6 @@ def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str
 
 def test_change_of_rollout_strategy_cannot_be_simulated() -> None:
     manifests = {BEFORE: workload(PAIR, {}), AFTER: workload(PAIR, {}, by_role=False)}
-    source = SimulatedSource(manifests, {BEFORE: "before.yaml", AFTER: "after.yaml"}, kthena=Kthena.PROPOSAL)
+    source = SimulatedSource(manifests, {BEFORE: "before.yaml", AFTER: "after.yaml"}, kthena=Kthena.V1_1)
     with pytest.raises(NotPlayable, match=r"a change of rolloutStrategy\.type cannot be simulated yet"):
         prepare_simulation(source, Faults())

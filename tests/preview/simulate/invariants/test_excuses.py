@@ -42,7 +42,7 @@ FULL_CLUSTERS = {"no-surge": (NO_SURGE, 3), "downtime": (DOWNTIME, 1)}
 
 @pytest.mark.parametrize(
     "scenario",
-    ["init", "init-once", *FULL_CLUSTERS, *(ALL_SCENARIO_NAMES if LONG else ("routed-main", "in-place"))],
+    ["init", "init-once", *FULL_CLUSTERS, *(ALL_SCENARIO_NAMES if LONG else ("routed", "in-place"))],
 )
 def test_serving_invariants_judge_most_ticks_with_a_candidate(scenario):
     coverage = Coverage()
@@ -110,5 +110,5 @@ def test_blind_rollback_is_excused_only_while_stable_loads():
 
 
 def test_forced_merge_is_excused_while_pods_of_its_revision_remain():
-    assert run_findings("roles-main", "all", 1_000_002) == []
-    assert run_findings("routed-main", "all", 1_000_003) == []
+    assert run_findings("roles-v1.1", "all", 1_000_002) == []
+    assert run_findings("routed", "all", 1_000_003) == []

@@ -70,7 +70,7 @@ def test_new_ordinals_may_run_the_controllers_current_revision() -> None:
 
 
 def test_stale_sync_restoring_a_retired_object_is_not_blamed_on_the_service() -> None:
-    assert run_findings("parallel-main", FAULT_GROUPS["consumers"], 2296815230) == []
+    assert run_findings("parallel-v1.1", FAULT_GROUPS["consumers"], 2296815230) == []
 
 
 def test_controller_upgrade_restarting_draining_pods_is_not_a_violation() -> None:
@@ -84,7 +84,7 @@ def test_controller_upgrade_restarting_draining_pods_is_not_a_violation() -> Non
 
 @pytest.mark.parametrize("seed", [21849153, 103], ids=["zero first", "upgrade first"])
 def test_abort_restores_stable_after_a_controller_upgrade_and_zero_replicas(seed: int) -> None:
-    world = run("plain-main", FAULT_GROUPS["cluster"], seed).world
+    world = run("plain", FAULT_GROUPS["cluster"], seed).world
     assert world.monitor.violations == []
     assert {world.snapshot.revision_of(pod) for pod in world.snapshot.pods} == {"rc2fb71d6d5"}
 
@@ -94,14 +94,14 @@ def test_pods_follow_a_scaling_that_came_with_the_end_of_a_rollout(seed: int) ->
     assert run_findings("new-graph", "some", seed) == []
 
 
-@pytest.mark.parametrize(("policy", "seed"), [("plain", 142825452), ("parallel-main", 1204774529)])
+@pytest.mark.parametrize(("policy", "seed"), [("plain", 142825452), ("parallel-v1.1", 1204774529)])
 def test_seq_of_a_merged_and_reverted_gate_is_not_reused(policy: str, seed: int) -> None:
     assert run_findings(policy, REGRESSION_FAULTS, seed) == []
 
 
 @pytest.mark.parametrize(
     ("policy", "seed"),
-    [("in-place", 2020), ("in-place-routers", 2014), ("parallel-main", 2017), ("roles-v1.0", 1004)],
+    [("in-place", 2020), ("in-place-routers", 2014), ("parallel-v1.1", 2017), ("roles-v1.0", 1004)],
 )
 def test_a_scaling_in_mid_rollout_adds_nothing_to_a_candidate(policy: str, seed: int) -> None:
     assert run_findings(policy, "some", seed) == []
@@ -112,7 +112,7 @@ def test_a_run_ends_although_a_rollout_window_keeps_waking_the_service(policy: s
     assert run_findings(policy, "all", 4) == []
 
 
-QUICK_SCENARIOS = ("plain", "routed", "parallel-main", "in-place-routers")
+QUICK_SCENARIOS = ("plain", "routed", "parallel-v1.1", "in-place-routers")
 
 
 @pytest.mark.law
@@ -182,7 +182,7 @@ def test_a_graph_of_an_outdated_gate_holds_up_no_later_rollout() -> None:
 
 
 def test_gate_merged_after_a_lost_service_commit_leaves_no_orphan() -> None:
-    assert run_findings("parallel-main", REGRESSION_FAULTS, 29) == []
+    assert run_findings("parallel-v1.1", REGRESSION_FAULTS, 29) == []
 
 
 def test_an_abort_under_an_unknown_history_leaves_no_orphan() -> None:
@@ -199,7 +199,7 @@ def test_scaling_up_after_stable_has_stopped_does_not_block_the_rollout() -> Non
 
 def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal() -> None:
     started = (
-        world for world in moments("plain-main") if world.snapshot.count(world.snapshot.state.candidate).ready
+        world for world in moments("plain") if world.snapshot.count(world.snapshot.state.candidate).ready
     )
     world = fork(next(started))
     world.faults = Faults(broken_stable=1)

@@ -20,7 +20,7 @@ def test_command_that_breaks_an_invariant_fails_its_test(tmp_path):
         (tmp_path / f"{name}.yaml").write_bytes(manifest)
     files = tmp_path / "before.yaml", tmp_path / "after.yaml"
     with pytest.raises(InvariantViolated, match="published-workload-is-admitted"):
-        shell.run("simulate", *files, "--kthena", "main", "--controller", "v1.0")
+        shell.run("simulate", *files, "--kthena", "v1.1", "--controller", "v1.0")
 
 
 def assert_judge_changes_nothing(*arguments, **options):

@@ -63,7 +63,7 @@ def explored(record_property: Callable[[str, object], None]) -> Search:
     return search
 
 
-def serving(policy: str, replicas: int, kthena: Kthena = Kthena.PROPOSAL) -> Callable[[], SimulatedSource]:
+def serving(policy: str, replicas: int, kthena: Kthena = Kthena.V1_1) -> Callable[[], SimulatedSource]:
     return lambda: serving_source(policy, replicas, kthena=kthena)
 
 
@@ -112,7 +112,7 @@ LARGE = {
     "two revisions one after another": SmallScenario(
         serving("quick", 2, Kthena.V1_0), (AFTER, THIRD), blindly=True
     ),
-    "behind a route": SmallScenario(serving("routed", 2, Kthena.MAIN), BACK, blindly=True),
+    "behind a route": SmallScenario(serving("routed", 2, Kthena.V1_1), BACK, blindly=True),
     "a graph that moves as a whole": SmallScenario(graph(WHOLE), blindly=True),
     "graphs beside each other": SmallScenario(graph(QUICK), blindly=True),
 }

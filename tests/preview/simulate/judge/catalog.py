@@ -435,12 +435,6 @@ INVARIANTS = (
         step_check=step_checks.update_respects_max_unavailable,
         needs_careful_users=True,
     ),
-    Invariant(
-        "controller-is-not-wedged",
-        "no published spec makes the controller get stuck",
-        step_check=step_checks.controller_is_not_wedged,
-        needs_careful_users=True,
-    ),
     *PARALLEL_INVARIANTS,
     *ROUTER_INVARIANTS,
     *IN_PLACE_INVARIANTS,

@@ -63,8 +63,6 @@ class JudgedSnapshot(WorldSnapshot):
     """Every policy that a router has accepted so far, in order."""
     refused: Mapping[Manifest, str] = field(default_factory=dict, repr=False)
     """The objects whose last apply the API server refused, with the reason."""
-    wedged: bool = False
-    """Whether the controller has stopped reconciling."""
 
     @cached_property
     def is_workload_applied(self) -> bool:
@@ -208,5 +206,4 @@ class SnapshotExtender:
             router_policies=world.routers.policies,
             accepted_policies=world.routers.accepted,
             refused=world.cluster.list_faulty(),
-            wedged=controller.wedged,
         )

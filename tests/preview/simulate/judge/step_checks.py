@@ -373,12 +373,6 @@ def update_respects_max_unavailable(before: JudgedSnapshot, after: JudgedSnapsho
     )
 
 
-def controller_is_not_wedged(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
-    """Check that no published spec wedges the controller."""
-    stuck = "the controller cannot rewrite its ControllerRevision, so it creates no more groups"
-    return stuck if after.wedged else ""
-
-
 def workers_are_of_one_revision(_before: JudgedSnapshot, after: JudgedSnapshot) -> str:
     """Check that the workers which can serve one request together have a revision in common."""
     for reach in after.reachable_workers:

@@ -72,7 +72,7 @@ GRAPH_MUTATIONS = {
         "unrouted_stable",
         _ignores_candidate_readiness,
         "without a route, the desired replicas minus maxUnavailable stay ready",
-        policy="parallel-main",
+        policy="parallel-v1.1",
         faults="none",
     ),
     "a candidate goes before stable is whole": Mutation(

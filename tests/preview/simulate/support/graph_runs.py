@@ -160,5 +160,5 @@ def graph_source(
     manifests = {BEFORE: write("a", sizes), AFTER: after}
     names = {BEFORE: "before.yaml", AFTER: "after.yaml"}
     return SimulatedSource(
-        manifests, names, {"policy.yaml": POLICIES.get(policy, policy).encode()}, Kthena.PROPOSAL
+        manifests, names, {"policy.yaml": POLICIES.get(policy, policy).encode()}, Kthena.V1_1
     )

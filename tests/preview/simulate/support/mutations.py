@@ -27,7 +27,7 @@ class Mutation:
     change: Change
     told: str
     """The sentence of the invariant that must catch the bug."""
-    policy: str = "routed-main"
+    policy: str = "routed"
     faults: str = "some"
     seed: int = 0
     """A seed known to expose the bug.

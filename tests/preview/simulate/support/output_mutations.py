@@ -141,7 +141,7 @@ OUTPUT_MUTATIONS = {
     "stable's graph gets the candidate's template": _mutation(
         _OBJECTS,
         _from_wrong_state(_with_candidate_in_every_graph),
-        "parallel-main",
+        "parallel-v1.1",
         "nothing-is-changed-in-place",
     ),
     "a partition exceeds the replicas": _mutation(
@@ -196,7 +196,7 @@ OUTPUT_MUTATIONS = {
     "an abort does not restore stable first": _mutation(
         (routing, "is_stable_undersized"),
         lambda _real: lambda *_: False,
-        "routed-main",
+        "routed",
         "traffic-returns-to-restored-stable",
         script=lambda scenario: finish(start_abort(with_traffic(scenario, 100)[0]).world),
     ),

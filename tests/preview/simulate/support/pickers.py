@@ -32,4 +32,4 @@ def example(strategy, gateway, proof="Cluster\n  soak: 10m"):
         files["rollout.yaml"] = before + after[after.index(b"  proof:") :]
     chat = files.pop("chat.yaml")
     manifests = {BEFORE: chat, AFTER: chat.replace(b"0.10.1", b"0.10.2")}
-    return SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.MAIN)
+    return SimulatedSource(manifests, {BEFORE: "a.yaml", AFTER: "b.yaml"}, files, Kthena.V1_1)

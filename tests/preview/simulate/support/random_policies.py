@@ -133,7 +133,7 @@ def build_source(name, kind, replicas, policy, *, gpus=(1, 1), new_replicas=None
         "spec": {"workload": f"{_SHORT_NAMES.get(kind, 'ms')}/{name}", **policy},
     }
     # Kthena v1.0 cannot hold the partition of a single object.
-    kthena = Kthena.V1_0 if "strategy" in policy else Kthena.MAIN
+    kthena = Kthena.V1_0 if "strategy" in policy else Kthena.V1_1
     files = {"policy.yaml": json.dumps(rollout).replace("chat", name).encode()}
     if "route" in policy and kind != "graph":
         label = "app" if kind == "deployment" else "modelserving.volcano.sh/name"

@@ -41,7 +41,7 @@ def role_source(
     changed: tuple[str, ...],
     groups: int = 1,
     policy: str = PLAIN,
-    kthena: Kthena = Kthena.PROPOSAL,
+    kthena: Kthena = Kthena.V1_1,
 ) -> SimulatedSource:
     after = workload(shape, dict.fromkeys(changed, "b"), groups)
     manifests = {BEFORE: workload(shape, {}, groups), AFTER: after}

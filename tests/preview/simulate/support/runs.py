@@ -49,7 +49,7 @@ def serving_source(
     policy: str,
     replicas: int = 4,
     after: str = "b",
-    kthena: Kthena = Kthena.PROPOSAL,
+    kthena: Kthena = Kthena.V1_1,
     runs: str | None = None,
 ) -> SimulatedSource:
     """Build a ModelServing source. `kthena` is the configured version; `runs` the real one, if it differs."""
@@ -70,18 +70,17 @@ BASE_SCENARIO_NAMES = (*POLICIES, "observed", "checked", *GRAPHS)
 SCENARIOS = {name: serving_source(name) for name in (*POLICIES, "greedy", "observed", "checked")}
 SCENARIOS |= {name: graph_source(name) for name in GRAPHS}
 VERSION_SCENARIOS = {
-    **{f"plain-{version}": serving_source("plain", kthena=version) for version in (Kthena.V1_0, Kthena.MAIN)},
+    f"plain-{Kthena.V1_0}": serving_source("plain", kthena=Kthena.V1_0),
     **{
         f"roles-{version}": role_source(PAIR, ("prefill", "decode"), 3, kthena=version)
-        for version in (Kthena.V1_0, Kthena.MAIN)
+        for version in (Kthena.V1_0, Kthena.V1_1)
     },
-    f"routed-{Kthena.MAIN}": serving_source("routed", kthena=Kthena.MAIN),
     f"parallel-{Kthena.V0_4}": serving_source("parallel", kthena=Kthena.V0_4),
-    f"parallel-{Kthena.MAIN}": serving_source("parallel", kthena=Kthena.MAIN),
+    f"parallel-{Kthena.V1_1}": serving_source("parallel", kthena=Kthena.V1_1),
     f"no-room-{Kthena.V1_0}": serving_source("no-room", kthena=Kthena.V1_0),
     f"parallel-routed-{Kthena.V1_0}": serving_source("parallel-routed", kthena=Kthena.V1_0),
 }
-"""Scenarios for existing Kthena versions.
+"""Scenarios for each Kthena version. The others run on v1.1.
 
 A route over a single object needs a partition, which v1.0 cannot hold.
 """

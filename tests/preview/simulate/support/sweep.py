@@ -13,11 +13,11 @@ _ROLES = tuple(role_runs.workload(role_runs.ALONE, {"decode": image}) for image 
 _GRAPH = graph_runs.labelled_graph("a"), graph_runs.labelled_graph("b")
 _ROUTERS = _GRAPH[0], graph_runs.with_new_frontend(_GRAPH[0])
 SHAPES = {
-    "groups": (_GROUPS, policies.QUICK, Kthena.MAIN),
+    "groups": (_GROUPS, policies.QUICK, Kthena.V1_1),
     "groups-released": (_GROUPS, policies.QUICK, Kthena.V1_0),
-    "groups-routed": (_GROUPS, policies.ROUTED, Kthena.MAIN),
-    "roles": (_ROLES, policies.QUICK, Kthena.MAIN),
-    "roles-routed": (_ROLES, policies.ROUTED, Kthena.PROPOSAL),
+    "groups-routed": (_GROUPS, policies.ROUTED, Kthena.V1_1),
+    "roles": (_ROLES, policies.QUICK, Kthena.V1_1),
+    "roles-routed": (_ROLES, policies.ROUTED, Kthena.V1_1),
     "parallel": (_GROUPS, policies.PARALLEL, Kthena.V1_0),
     "parallel-no-room": (_GROUPS, policies.NO_ROOM, Kthena.V1_0),
     "parallel-routed": (_GROUPS, policies.PARALLEL_ROUTED, Kthena.V1_0),

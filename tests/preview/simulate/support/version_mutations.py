@@ -6,7 +6,7 @@ from typing import Any
 
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.planner import transitions
-from gitops_rollout.planner.abort import shutdown, stop_candidate
+from gitops_rollout.planner.abort import shutdown
 from gitops_rollout.planner.allocation import limits
 from gitops_rollout.planner.state.facts import FactType
 from gitops_rollout.planner.strategies.in_place_update import scaling
@@ -51,7 +51,7 @@ VERSION_MUTATIONS = {
         "defer_scale_up",
         lambda _real: lambda _old, new: new,
         "no replica below the partition runs the candidate",
-        policy="roles-main",
+        policy="roles-v1.1",
         faults="scaling",
     ),
     "a partition keeps its number under other replicas": Mutation(
@@ -59,16 +59,8 @@ VERSION_MUTATIONS = {
         "rescale_ordinals",
         lambda _real: lambda _kind, draft, _before, _after: draft,
         _ON_STABLE,
-        policy="plain-main",
+        policy="plain",
         faults="scaling",
-    ),
-    "a way back writes a partition that holds nothing": Mutation(
-        stop_candidate,
-        "_omits_partition",
-        lambda _real: lambda _inputs, _draft: False,
-        "no published spec makes the controller get stuck",
-        policy="roles-main",
-        seed=2,
     ),
     "an object goes before its requests have ended": Mutation(
         transitions,
@@ -83,7 +75,7 @@ VERSION_MUTATIONS = {
         "with_confirmed_split",
         lambda _real: lambda _kind, _history, state: state,
         _ENDS,
-        policy="parallel-main",
+        policy="parallel-v1.1",
         faults="none",
     ),
     "no room is made where there is none": Mutation(
@@ -99,14 +91,14 @@ VERSION_MUTATIONS = {
         "_shrink_to_approved",
         _gone_at_once,
         "a graph is scaled to zero before it is removed",
-        policy="parallel-main",
+        policy="parallel-v1.1",
     ),
     "a candidate keeps its number under other replicas": Mutation(
         lifecycle,
         "_rescaled_partition",
         lambda _real: lambda _kind, draft, _before: draft.state.partition or {},
         _ENDS,
-        policy="parallel-main",
+        policy="parallel-v1.1",
         seed=9,
     ),
 }

@@ -14,7 +14,7 @@ KEY = WorkloadKey("serving", "ModelServing", "chat")
 CHAT = {"modelServerName": "chat"}
 
 
-def read_source(files, kthena=Kthena.MAIN):
+def read_source(files, kthena=Kthena.V1_1):
     repository = MemoryRepository()
     commit = repository.write(NewCommit((), {name: text.encode() for name, text in files.items()}, "", 0))
     parser = CachedParser(repository, ParseOptions(known_kinds(kthena)), MemoryCache())

@@ -20,7 +20,7 @@ STABLE, CANDIDATE = (Pool(name, name, {}, 8000, Backend.MODEL_SERVER) for name i
 PREMIUM = {"headers": {"tier": {"exact": "premium"}}}
 
 
-def resolve(files, kthena=Kthena.MAIN):
+def resolve(files, kthena=Kthena.V1_1):
     return read_source(files, kthena).policy(KEY)
 
 
@@ -202,7 +202,7 @@ def test_simulation_of_prefill_and_decode_in_place_holds_every_invariant(tmp_pat
     for name, text in {**files, "after.yaml": files["chat.yaml"].replace(OLD, NEW)}.items():
         (tmp_path / name).write_text(text)
     policies = [f"--policy={tmp_path / name}.yaml" for name in ("rollout", "route", "server")]
-    result = run("simulate", tmp_path / "chat.yaml", tmp_path / "after.yaml", *policies, "--kthena", "main")
+    result = run("simulate", tmp_path / "chat.yaml", tmp_path / "after.yaml", *policies, "--kthena", "v1.1")
     assert (result.code, "90 %" in result.out) == (0, True), result.out + result.err
 
 

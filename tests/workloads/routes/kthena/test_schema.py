@@ -42,7 +42,7 @@ def test_invalid_route_is_refused_at_its_field(spec, path):
 
 def test_external_provider_needs_a_kthena_that_has_them():
     files = with_spec(EXAMPLE, "route.yaml", loraAdapters=None, **rule(CHAT, CLOUD))
-    assert [len(read_source(files, kthena).problems) for kthena in (Kthena.V1_0, Kthena.MAIN, None)] == [
+    assert [len(read_source(files, kthena).problems) for kthena in (Kthena.V1_0, Kthena.V1_1, None)] == [
         1,
         0,
         0,
