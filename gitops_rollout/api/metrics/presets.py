@@ -59,7 +59,7 @@ class CounterRole(StrEnum):
     HTTP_BAD = "http_bad"
     """Failures at the HTTP server. They overlap with BAD, so the larger of the two counts."""
     REFUSED = "refused"
-    """Requests answered with 4xx. Only a comparison with stable tells whose mistake they are."""
+    """Requests that were turned down, mostly with 4xx. Only stable's share tells whose mistake they are."""
     ACCEPTED = "accepted"
     """Inference requests that got a 2xx and have ended, in whatever way."""
     DECODED = "decoded"
@@ -141,6 +141,8 @@ _VLLM_HTTP = _counter("http_requests_total").where('method="POST"')
 _SGLANG = _sglang("http_responses_total").where('method="POST"')  # probes and scrapes are GET
 _TRTLLM = _counter("trtllm_request_success_total")
 _DYNAMO = _counter("dynamo_frontend_requests_total")
+_DYNAMO_FAILURES = "internal|overload|unavailable|response_timeout|"
+"""The error types that are known to be the server's. An old frontend has no such label."""
 _LLAMA_STEPS = _counter("llamacpp:n_decode_total")
 
 _INFERENCE = (
@@ -187,7 +189,7 @@ _ERRORS = {
     },
     Engine.DYNAMO: {
         CounterRole.GOOD: _DYNAMO.where('status!="error"'),
-        CounterRole.BAD: _DYNAMO.where('status="error",error_type!~"validation|cancelled|not_found"'),
+        CounterRole.BAD: _DYNAMO.where(f'status="error",error_type=~"{_DYNAMO_FAILURES}"'),
     },
 }
 _TRUNCATED = {
@@ -286,7 +288,7 @@ LOST_REQUESTS: Mapping[Engine, Mapping[CounterRole, Counter]] = {
     # It records the time to the first token only when a request finishes.
     Engine.TRTLLM: {CounterRole.REFUSED: _counter("trtllm_request_error_total").where('http_code=~"4.."')},
     Engine.DYNAMO: {
-        CounterRole.REFUSED: _DYNAMO.where('error_type=~"validation|not_found"'),
+        CounterRole.REFUSED: _DYNAMO.where(f'status="error",error_type!~"cancelled|{_DYNAMO_FAILURES}"'),
         CounterRole.ABANDONED: _DYNAMO.where('error_type="cancelled"'),
         CounterRole.REQUESTS: REQUESTS[Engine.DYNAMO],
         CounterRole.LATENCY_SUM: _TTFT[Engine.DYNAMO].histogram_sum,

@@ -18,7 +18,9 @@ from gitops_rollout.planner.state.metric_window import Soak
 from tests.bench.checks import parse_check
 from tests.checks.metrics.support.engine_series import (
     ENGINES,
+    OTHER_ERROR_TYPES,
     REVISIONS,
+    SERVER_ERROR_TYPES,
     START,
     subject,
 )
@@ -60,6 +62,14 @@ def judge(server, check, revision, stable="DYNAMO-typos", weight=0):
 )
 def test_only_a_frontend_before_1_6_may_fail_as_often_as_stable(server, stable, candidate, answer):
     assert judge(server, "errors", f"DYNAMO-{candidate}", f"DYNAMO-{stable}", weight=50).answer == answer
+
+
+@pytest.mark.parametrize("error_type", [*SERVER_ERROR_TYPES, *OTHER_ERROR_TYPES])
+def test_only_the_servers_own_error_types_count_against_the_limit(server, error_type):
+    revision, check = f"DYNAMO-type-{error_type}", "{preset: errors, max: 1%}"
+    like_stable = judge(server, check, revision, revision, weight=50)
+    assert like_stable.answer == ("no" if error_type in SERVER_ERROR_TYPES else "yes"), like_stable
+    assert judge(server, check, revision, "DYNAMO-good", weight=50).answer == "no"
 
 
 @pytest.mark.parametrize("engine", ENGINES)

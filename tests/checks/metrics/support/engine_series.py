@@ -23,6 +23,8 @@ def histogram(name, slow):
 VLLM = 'vllm:request_success_total finished_reason="%s"'
 TRTLLM = 'trtllm_request_success_total finished_reason="%s"'
 SERVED = {'dynamo_frontend_requests_total status="success"': counter(10)}
+SERVER_ERROR_TYPES = ("internal", "overload", "unavailable", "response_timeout")
+OTHER_ERROR_TYPES = ("validation", "not_implemented", "unsupported_modality", "of_a_later_release")
 FAILED = 'dynamo_frontend_requests_total status="error",error_type="%s"'
 ENGINES = {
     "VLLM": ("vllm:", VLLM % "stop", VLLM % "error"),
@@ -116,6 +118,14 @@ REVISIONS = {
         **SERVED,
         FAILED % "internal": counter(0.3),
         'dynamo_frontend_failures_total class="Internal"': counter(0.3),
+    },
+    **{
+        f"DYNAMO-type-{why}": {
+            **SERVED,
+            FAILED % why: counter(0.5),
+            'dynamo_frontend_failures_total class="Any"': counter(0.5),
+        }
+        for why in (*SERVER_ERROR_TYPES, *OTHER_ERROR_TYPES)
     },
     "DYNAMO-renamed": {FAILED % "not_found": counter(10)},
     "DYNAMO-outage": {**SERVED, 'dynamo_frontend_model_ready model="m"': lambda second: int(second < 400)},
