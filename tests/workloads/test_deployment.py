@@ -7,6 +7,7 @@ import pytest
 from gitops_rollout import sdk
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import with_at
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.edits import release
 from gitops_rollout.workloads.deployment import check, manifest
@@ -157,3 +158,41 @@ def test_only_one_slip_makes_a_misspelling(tmp_path, field, is_refused):
 def test_no_known_field_would_be_a_misspelling_if_it_were_new():
     for fields in manifest.type_table().values():
         assert not [name for name in fields if check._find_intended(name, fields.keys() - {name})]
+
+
+def with_gang(**gang):
+    value = with_at(deployment(), ("spec", "strategy"), {"type": "Recreate"})
+    return with_at(value, ("spec", "scheduling"), {"schedulingPolicy": {"gang": gang}})
+
+
+@pytest.mark.parametrize(
+    ("path", "value"),
+    [
+        ((*POD, "volumes"), [{"name": "scratch", "emptyDir": {"mode": 0o700}}]),
+        ((*POD, "volumes"), [{"name": "keys", "secret": {"secretName": "keys", "defaultUser": 0}}]),
+        ((*POD, "evictionResponders"), [{"name": "example.com/drain", "priority": 1000}]),
+        ((*POD, "podNetwork"), "Default"),
+        ((*CONTAINER, "livenessProbe"), {"grpc": {"port": 9000, "mode": "TLS"}}),
+        ((*CONTAINER, "hostCgroupNamespace"), False),
+        ((*CONTAINER, "securityContext"), {"cgroupOptions": {"mountMode": "Writable"}}),
+        (("spec", "scheduling"), {"schedulingPolicy": {"basic": {}}, "disruptionMode": {"single": {}}}),
+    ],
+)
+def test_fields_of_kubernetes_1_37_and_1_38_are_known_and_make_a_revision(path, value):
+    spec = spec_of(with_at(deployment(), path, value))
+    assert spec.warnings == spec_of(deployment()).warnings
+    assert DEPLOYMENT.impact(spec_of(deployment()), spec).verdict is Verdict.RESTART
+
+
+@pytest.mark.parametrize(("old", "paths"), [(deployment(), ["spec.scheduling"]), (with_gang(minCount=1), [])])
+def test_only_the_size_of_a_gang_changes_in_place(old, paths):
+    before, after = spec_of(old), spec_of(with_gang(minCount=2))
+    problems = DEPLOYMENT.under(Strategy.RECREATE).check_update(before.text, before.controls, after)
+    assert [problem.path for problem in problems] == paths
+
+
+@pytest.mark.parametrize(("gang", "is_refused"), [({"minCount": 2}, True), ({}, False)])
+def test_a_gang_of_a_fixed_size_cannot_be_scaled_in_steps(tmp_path, gang, is_refused):
+    (tmp_path / "chat.yaml").write_text(f"{dump(with_gang(**gang))}---\n{rollout('Deployment', None)}")
+
+    assert ("gang's minCount" in run("validate", tmp_path, "-o", "json").out) == is_refused

@@ -3,7 +3,7 @@
 A `TypeRef` is a scalar code or a pair. The scalars are "s" string, "b" bool, "i32" and "i64" integer, "q"
 quantity, "ios" int-or-string, "t" time and "raw" any JSON. The pairs are ["*", T] pointer, ["[]", T] list,
 ["map", T] map with string keys, and ["struct", name]. A `Table` maps each struct name to the types of its
-fields. The core/v1 table is that of Kubernetes 1.36.
+fields. The core/v1 table is that of Kubernetes 1.36, plus the fields that later releases added.
 """
 
 import json
@@ -17,12 +17,51 @@ type Table = Mapping[str, Mapping[str, TypeRef]]
 
 POD_TEMPLATE: TypeRef = ("struct", "core.PodTemplateSpec")
 
+_USER: TypeRef = ["*", "i64"]
+ADDED_FIELDS: Mapping[str, Table] = {
+    "1.37": {
+        "core.ClusterTrustBundleProjection": {"user": _USER},
+        "core.ConfigMapVolumeSource": {"defaultUser": _USER},
+        "core.DownwardAPIVolumeFile": {"user": _USER},
+        "core.DownwardAPIVolumeSource": {"defaultUser": _USER},
+        "core.EmptyDirVolumeSource": {"mode": ["*", "i32"]},
+        "core.EvictionResponder": {"name": "s", "priority": ["*", "i32"]},
+        "core.GRPCAction": {"mode": ["*", "s"]},
+        "core.HTTPGetAction": {"protocol": ["*", "s"]},
+        "core.KeyToPath": {"user": _USER},
+        "core.PodCertificateProjection": {"user": _USER},
+        "core.PodSpec": {"evictionResponders": ["[]", ["struct", "core.EvictionResponder"]]},
+        "core.ProjectedVolumeSource": {"defaultUser": _USER},
+        "core.SecretVolumeSource": {"defaultUser": _USER},
+        "core.ServiceAccountTokenProjection": {"user": _USER},
+        "core.VolumeMount": {"bindMountOptions": ["[]", "s"]},
+    },
+    "1.38": {
+        "core.CgroupOptions": {"mountMode": ["*", "s"]},
+        "core.Container": {"hostCgroupNamespace": ["*", "b"]},
+        "core.EphemeralContainer": {"hostCgroupNamespace": ["*", "b"]},
+        "core.EphemeralContainerCommon": {"hostCgroupNamespace": ["*", "b"]},
+        "core.PodSpec": {"podNetwork": ["*", "s"]},
+        "core.SeccompProfile": {"oci": ["*", ["struct", "core.SecurityProfileOCI"]]},
+        "core.SecurityContext": {"cgroupOptions": ["*", ["struct", "core.CgroupOptions"]]},
+        "core.SecurityProfileOCI": {
+            "ref": "s",
+            "baseProfile": ["*", ["struct", "core.SecurityProfileOCIBase"]],
+        },
+        "core.SecurityProfileOCIBase": {"type": "s", "localhostProfile": ["*", "s"]},
+    },
+}
+"""The fields that each release of Kubernetes added to pod templates, read in `k8s.io/api`."""
+
 
 @cache
 def core_types() -> Table:
     """Return the table of the structs in a pod template, named `core.…` and `meta.…`."""
     raw = files(__package__).joinpath("core-1.36.json").read_text(encoding="utf-8")
-    return MappingProxyType(json.loads(raw))
+    types = json.loads(raw)
+    for added in ADDED_FIELDS.values():
+        types |= {struct: {**types.get(struct, {}), **fields} for struct, fields in added.items()}
+    return MappingProxyType(types)
 
 
 def quantity_fields(types: Table) -> frozenset[str]:

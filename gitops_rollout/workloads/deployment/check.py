@@ -12,6 +12,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.canonical import canonicalize
 from gitops_rollout.api.semantics.go_types import TypeRef
 from gitops_rollout.api.semantics.paths import strip_indices
+from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.autoscalers.counts import NEEDS_CLUSTER
 from gitops_rollout.workloads.deployment import manifest
 from gitops_rollout.workloads.observation.pod_labels import PodLabels
@@ -196,8 +197,9 @@ def _warn_of_pods(document: _Document) -> Iterator[Problem]:
     yield from pod_templates.warn_service_account_conflict([document.template])
 
 
-def check_policy(name: str, policy: Policy) -> Iterator[Problem]:
+def check_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the settings that a Deployment cannot follow."""
+    name = spec.key.name
     renaming = (
         f"each revision is a separate Deployment named {name}-r<10 hex>, so after the first rollout none is "
         f"called {name} any more"
@@ -210,6 +212,12 @@ def check_policy(name: str, policy: Policy) -> Iterator[Problem]:
         message = (
             "a Deployment needs one of two strategies. Recreate keeps its name, with downtime. With "
             f"Parallel, {renaming}. Write strategy: Parallel and renames: Accepted, or strategy: Recreate"
+        )
+        yield problem("strategy", "POLICY_INVALID", message)
+    elif (gang := read_count(at(spec.text, "spec", *manifest.GANG_MINIMUM), 1)) > 1:
+        message = (
+            f"Kubernetes refuses a step with fewer replicas than the gang's minCount, {gang}. Remove "
+            "minCount, which then follows the replicas, or write strategy: Recreate"
         )
         yield problem("strategy", "POLICY_INVALID", message)
     elif not policy.renames:

@@ -137,7 +137,7 @@ class DeploymentKind(Kind):
         return check_deployment(value, default_namespace, self.known_fields, self.upstream)
 
     def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:
-        return check_policy(spec.key.name, policy)
+        return check_policy(spec, policy)
 
     def canonical(self, text: Object) -> Json:
         return manifest.revision_form(text)
@@ -247,16 +247,22 @@ class _RecreatedKind(DeploymentKind):
     parallel: ParallelObjects | None = _ONE
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:  # noqa: ARG002
-        if at(self.canonical(text), "selector") == at(self.canonical(new.text), "selector"):
-            return ()
-        message = (
-            "Kubernetes cannot change a Deployment's selector. Restore it, or roll out this revision with "
-            "strategy: Parallel"
+        before, after = (_immutable_fields(mapping(self.canonical(each))) for each in (text, new.text))
+        remedy = "Restore it, or roll out this revision with strategy: Parallel"
+        return tuple(
+            problem(f"spec.{name}", "IMMUTABLE", f"Kubernetes cannot change a Deployment's {name}. {remedy}")
+            for name in before
+            if before[name] != after[name]
         )
-        return (problem("spec.selector", "IMMUTABLE", message),)
 
     def fit_to_published(self, value: Object, read_published: Callable[[], Object]) -> Object:
         return manifest.without_surge(value, read_published)
+
+
+def _immutable_fields(spec: Object) -> Object:
+    gang = manifest.GANG_MINIMUM[:-1]
+    spec = spec if at(spec, *gang) is None else with_at(spec, gang, {})  # Its size may change.
+    return {name: spec.get(name) for name in ("selector", "scheduling")}
 
 
 def _count_pods(spec: Spec, verdict: Verdict, pods: int) -> ComponentImpact:

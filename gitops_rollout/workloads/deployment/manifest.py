@@ -26,6 +26,9 @@ _CONTROL_DEFAULTS: Object = {
 }
 CONTROLS = ("replicas", "strategy", *_CONTROL_DEFAULTS)
 _ALL_AT_ONCE: Object = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}}
+GANG_MINIMUM = ("scheduling", "schedulingPolicy", "gang", "minCount")
+"""The path in `spec` of the number of pods that are scheduled together, from Kubernetes 1.38 on."""
+_CHOICE: TypeRef = ("*", ("struct", "scheduling.Choice"))
 _OWN_TYPES: Table = {
     "apps.Deployment": {
         "apiVersion": "s",
@@ -42,7 +45,20 @@ _OWN_TYPES: Table = {
         "paused": "b",
         "progressDeadlineSeconds": ("*", "i32"),
         "revisionHistoryLimit": ("*", "i32"),
+        "scheduling": ("*", ("struct", "apps.Scheduling")),
     },
+    "apps.Scheduling": {
+        "schedulingPolicy": ("*", ("struct", "scheduling.Policy")),
+        "schedulingConstraints": ("*", ("struct", "scheduling.Constraints")),
+        "disruptionMode": ("*", ("struct", "scheduling.DisruptionMode")),
+        "resourceClaims": ("[]", ("struct", "core.PodResourceClaim")),
+    },
+    "scheduling.Policy": {"basic": _CHOICE, "gang": ("*", ("struct", "scheduling.Gang"))},
+    "scheduling.Gang": {"minCount": ("*", "i32")},
+    "scheduling.Constraints": {"topology": ("[]", ("struct", "scheduling.Topology"))},
+    "scheduling.Topology": {"key": "s"},
+    "scheduling.DisruptionMode": {"single": _CHOICE, "all": _CHOICE},
+    "scheduling.Choice": {},
     "apps.DeploymentStrategy": {"type": "s", "rollingUpdate": ("*", ("struct", "apps.RollingUpdate"))},
     "apps.RollingUpdate": {"maxSurge": ("*", "ios"), "maxUnavailable": ("*", "ios")},
 }

@@ -132,7 +132,7 @@ class Validator[Document: NamedDocument]:
 def _unknown_field_message(path: str) -> str:
     top_level_key = path.split(".", maxsplit=1)[0].split("[", maxsplit=1)[0]
     if top_level_key in ("spec", "metadata"):
-        return "unknown field: server-side apply refuses it unless your CRD has it; check it"
+        return "unknown field: server-side apply refuses it unless your cluster knows it; check it"
     return "unknown field: it is not published and creates no revision; remove it, or fix its name"
 
 

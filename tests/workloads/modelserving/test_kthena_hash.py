@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.semantics.go_types import ADDED_FIELDS
 from gitops_rollout.workloads.modelserving.schema import POD_SPEC, type_table
 from gitops_rollout.workloads.rendering.injection import Injection
 from tests.shared import vectors
@@ -120,4 +121,6 @@ def test_a_role_keeps_its_hash_whatever_other_roles_do(value: Object) -> None:
 def test_go_field_order_file_and_type_table_list_the_same_fields() -> None:
     raw = files("tests.workloads.kthena_hash").joinpath("go-order-1.36.json").read_text(encoding="utf-8")
     for struct, marked in json.loads(raw).items():
-        assert sorted(field.removesuffix("!") for field in marked) == sorted(type_table()[struct]), struct
+        later = [field for added in ADDED_FIELDS.values() for field in added.get(struct, ())]
+        listed = [field.removesuffix("!") for field in marked]
+        assert sorted([*listed, *later]) == sorted(type_table()[struct]), struct
