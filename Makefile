@@ -202,7 +202,7 @@ manifests: $(INSTALLED)
 	$(BIN)/python -m manifests.generate
 
 schemas: $(INSTALLED)
-	$(BIN)/python manifests/schemas.py "$${GITOPS_ROLLOUT_SHARED:-../shared}/data"
+	$(BIN)/python manifests/schemas.py "$${GITOPS_ROLLOUT_SHARED:-../shared}"
 
 codes: $(INSTALLED)
 	$(BIN)/python -m docs.generators.codes

@@ -1,6 +1,6 @@
 """Write the schemas that are bundled with the kinds, from upstream CRDs: `make schemas`.
 
-The argument is the `data` folder of the outside test data.
+The argument is the folder of the outside test data.
 """
 
 import sys
@@ -13,19 +13,16 @@ from gitops_rollout.api.semantics.crd_definition import compact_schema
 
 KINDS = Path(__file__).resolve().parents[1] / "gitops_rollout/workloads"
 
+_DYNAMO = "releases/dynamo-v1.8.0/nvidia.com_dynamographdeployments.yaml"
+_DYNAMO_BEFORE_1_5 = "data/dynamo/crd/nvidia.com_dynamographdeployments.yaml"
+
 SOURCES = {
     "modelserving/crd-v1alpha1.json": (
-        ("..", "releases", "kthena-v1.1.0", "workload.serving.volcano.sh_modelservings.yaml"),
+        "releases/kthena-v1.1.0/workload.serving.volcano.sh_modelservings.yaml",
         "v1alpha1",
     ),
-    "dynamograph/crd-v1alpha1.json": (
-        ("dynamo", "crd", "nvidia.com_dynamographdeployments.yaml"),
-        "v1alpha1",
-    ),
-    "dynamograph/crd-v1beta1.json": (
-        ("dynamo", "crd", "nvidia.com_dynamographdeployments.yaml"),
-        "v1beta1",
-    ),
+    "dynamograph/crd-v1alpha1.json": (_DYNAMO, "v1alpha1"),
+    "dynamograph/crd-v1beta1.json": (_DYNAMO, "v1beta1"),
 }
 """For each bundled file: the path of its CRD, and the API version."""
 
@@ -36,63 +33,32 @@ def spec_of(definition: dict[str, Any], version: str) -> dict[str, Any]:
     return dict(served["schema"]["openAPIV3Schema"]["properties"]["spec"])
 
 
-def _struct(required: tuple[str, ...] = (), **fields: dict[str, Any]) -> dict[str, Any]:
-    return {"type": "object", "properties": fields, **({"required": [*required]} if required else {})}
+def with_multinode_roles(spec: dict[str, Any], earlier: dict[str, Any]) -> dict[str, Any]:
+    """Add `multinode.leader` and `multinode.worker`, which only development builds before Dynamo 1.5 had."""
 
+    def multinode(schema: dict[str, Any]) -> dict[str, Any]:
+        fields = schema["properties"]
+        is_beta = "components" in fields
+        component = fields["components"]["items"] if is_beta else fields["services"]["additionalProperties"]
+        return dict(component["properties"]["multinode"])
 
-def with_dynamo_1_7(spec: dict[str, Any], definition: dict[str, Any]) -> dict[str, Any]:
-    """Add `roles` and `lpx`, which Dynamo gained from 1.5 to 1.7, after the CRD in the outside data.
-
-    Their types and limits were read in Dynamo's API types. Delete this once the data has a newer CRD.
-    """
-    beta = spec_of(definition, "v1beta1")["properties"]["components"]["items"]["properties"]
-    if "components" in spec["properties"]:
-        fields = spec["properties"]["components"]["items"]["properties"]
-        fields["type"] = {**fields["type"], "enum": [*fields["type"]["enum"], "lpx"]}
-    else:
-        fields = spec["properties"]["services"]["additionalProperties"]["properties"]
-    name, int64 = {"type": "string", "minLength": 1}, {"type": "integer", "format": "int64"}
-    role = _struct(
-        ("name",),
-        name=name,
-        replicas={"type": "integer", "format": "int32", "minimum": 1},
-        podTemplate=beta["podTemplate"],
-        providerOverride=beta["providerOverride"],
-    )
-    fields["roles"] = {
-        "type": "array",
-        "items": role,
-        "maxItems": 2,
-        "x-kubernetes-list-type": "map",
-        "x-kubernetes-list-map-keys": ["name"],
-    }
-    partition_id = {**int64, "minimum": 0, "maximum": 2**32 - 1}
-    partitions = _struct(
-        ("mode",),
-        mode={"type": "string", "enum": ["All", "IDs"]},
-        ids={"type": "array", "items": partition_id, "minItems": 1, "x-kubernetes-list-type": "set"},
-    )
-    checkpoint = _struct(
-        ("model", "provider", "revision"),
-        provider={"type": "string", "enum": ["HuggingFace"]},
-        model={**name, "maxLength": 193},
-        revision={"type": "string", "pattern": "^[0-9a-f]{40}$"},
-    )
-    fields["lpx"] = _struct(
-        ("buildId",),
-        buildId=name,
-        scheduling=_struct(attemptDeadlineSeconds={**int64, "minimum": 1, "maximum": 2**63 // 10**9}),
-        experimental=_struct(localPartitions=partitions, checkpoint=checkpoint),
+    multinode(spec)["properties"].update(
+        {role: multinode(earlier)["properties"][role] for role in ("leader", "worker")}
     )
     return spec
 
 
-def render_schema(data: Path, name: str) -> str:
+def _read_spec(shared: Path, path: str, version: str) -> dict[str, Any]:
+    return spec_of(yaml.load((shared / path).read_bytes(), yaml.CSafeLoader), version)
+
+
+def render_schema(shared: Path, name: str) -> str:
     """Return the content of one bundled file."""
     path, version = SOURCES[name]
-    definition = yaml.load(data.joinpath(*path).read_bytes(), yaml.CSafeLoader)
-    spec = spec_of(definition, version)
-    return compact_schema(spec if name.startswith("modelserving") else with_dynamo_1_7(spec, definition))
+    spec = _read_spec(shared, path, version)
+    if name.startswith("modelserving"):
+        return compact_schema(spec)
+    return compact_schema(with_multinode_roles(spec, _read_spec(shared, _DYNAMO_BEFORE_1_5, version)))
 
 
 if __name__ == "__main__":

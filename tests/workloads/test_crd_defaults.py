@@ -85,7 +85,7 @@ def with_all_defaults(value: Json, schema: Schema) -> Json:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SOURCES)
 def test_the_schemas_are_those_of_the_crds(name: str) -> None:
-    assert (KINDS / name).read_text(encoding="utf-8") == render_schema(shared("data"), name)
+    assert (KINDS / name).read_text(encoding="utf-8") == render_schema(shared(), name)
 
 
 @pytest.mark.parametrize(("checker", "value", "schema"), EVERY)

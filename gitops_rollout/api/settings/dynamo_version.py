@@ -6,7 +6,7 @@ Any release can be named. One that is newer than `NEWEST_DYNAMO` is taken to hav
 import re
 from dataclasses import dataclass
 
-NEWEST_DYNAMO = "v1.7"
+NEWEST_DYNAMO = "v1.8"
 """The newest release whose rules are known."""
 
 _RELEASE = re.compile(r"v?([0-9]{1,4})\.([0-9]{1,4})(\.[0-9]+([-+].*)?)?", re.ASCII)

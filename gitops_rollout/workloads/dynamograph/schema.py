@@ -20,6 +20,7 @@ COMPONENT: TypeRef = ["struct", "dynamo.Component"]
 PROJECTED: TypeRef = ["struct", "dynamo.Projected"]
 """A component of either version in v1beta1 form, plus the fields that only v1alpha1 has."""
 ROLE: TypeRef = ["struct", "dynamo.ComponentRole"]
+RETUNE: TypeRef = ["struct", "dynamo.Retune"]
 SERVICE: TypeRef = ["struct", "dynamo.Service"]
 GRAPH: TypeRef = ["struct", "dynamo.Graph"]
 UNKNOWN: TypeRef = ["struct", "dynamo.Unknown"]
@@ -58,6 +59,7 @@ _SHARED: dict[str, TypeRef] = {
     "multinode": _pointer("Multinode"),
     "roles": ["[]", ROLE],
     "lpx": _pointer("LPX"),
+    "retune": ["*", RETUNE],
     "modelRef": _pointer("ModelReference"),
     "eppConfig": _pointer("EPPConfig"),
     "topologyConstraint": _pointer("Topology"),
@@ -144,12 +146,17 @@ _COMPONENTS: Table = {
         "experimental": _pointer("LPXExperimental"),
     },
     "dynamo.LPXScheduling": {"attemptDeadlineSeconds": ["*", "i64"]},
-    "dynamo.LPXExperimental": {
-        "localPartitions": _pointer("LPXPartitions"),
-        "checkpoint": _pointer("LPXCheckpoint"),
-    },
+    "dynamo.LPXExperimental": {"localPartitions": _pointer("LPXPartitions")},
     "dynamo.LPXPartitions": {"mode": "s", "ids": ["[]", "i64"]},
-    "dynamo.LPXCheckpoint": {"provider": "s", "model": "s", "revision": "s"},
+    "dynamo.Retune": {
+        "enabled": "b",
+        "router": _pointer("RetuneRouter"),
+        "traceStorage": _pointer("TraceStorage"),
+    },
+    "dynamo.RetuneRouter": dict.fromkeys(
+        ("overlapScoreCredit", "prefillLoadScale", "temperature"), ("*", "raw")
+    ),
+    "dynamo.TraceStorage": {"claimName": "s"},
     "dynamo.ModelReference": {"name": "s", "revision": "s"},
     "dynamo.EPPConfig": {"configMapRef": ["*", ["struct", "core.ConfigMapKeySelector"]], "config": "raw"},
     "dynamo.CompilationCache": {"pvcName": "s", "mountPath": "s"},

@@ -33,8 +33,10 @@ from tests.workloads.dynamograph.role_manifests import (
 )
 from tests.workloads.modelserving.manifests import pod
 
-RELEASES = ("v1.4", "v1.5", "v1.6", "v1.7", "v1.10")
+RELEASES = ("v1.4", "v1.5", "v1.6", "v1.7", "v1.8", "v1.10")
 SINCE_1_6 = RELEASES[2:]
+RETUNE = {"enabled": True, "traceStorage": {"claimName": "traces"}}
+TLS_PROBE = {"grpc": {"port": 9000, "mode": "TLS"}}
 PICKERS = component("picker", "epp", podTemplate=pod(IMAGE), replicas=2)
 
 
@@ -58,6 +60,14 @@ def accepting_releases(manifest):
         (annotated(graph(), grove_update_strategy="Coherent"), SINCE_1_6),
         (annotated(beta(shared()), workload_provider="disaggregatedset"), RELEASES[3:]),
         (beta(by_role(with_sidecar(pod(IMAGE)))), RELEASES[3:]),
+        (graph(frontend(), component("planner", "planner", retune=RETUNE)), RELEASES[4:]),
+        (
+            alpha_graph({"router": service("frontend"), "planner": service("planner", retune=RETUNE)}),
+            RELEASES[4:],
+        ),
+        (graph(component(podTemplate=pod(IMAGE, livenessProbe=TLS_PROBE))), RELEASES[4:]),
+        (alpha_graph({"decode": service(livenessProbe=TLS_PROBE)}), RELEASES[4:]),
+        (alpha_graph({"decode": service(multinode={})}), RELEASES[4:]),
     ],
 )
 def test_a_newer_feature_needs_no_setting_and_is_refused_by_older_releases(manifest, releases):

@@ -75,7 +75,6 @@ REFUSALS: list[tuple[Object, str, str]] = [
     (graph(component(minAvailable=0)), f"{FIRST_COMPONENT}.minAvailable", "RANGE"),
     (graph(component(minAvailable=3, replicas=2)), f"{FIRST_COMPONENT}.minAvailable", "RANGE"),
     (graph(component(multinode={"nodeCount": 1})), f"{FIRST_COMPONENT}.multinode.nodeCount", "RANGE"),
-    (alpha_graph({"decode": service(multinode={})}), f"{SERVICE}.multinode.nodeCount", "REQUIRED"),
     (graph(component(eppConfig=EPP)), f"{FIRST_COMPONENT}.eppConfig", "STRATEGY"),
     (graph(epp(eppConfig=None)), f"{FIRST_COMPONENT}.eppConfig", "REQUIRED"),
     (graph(epp(eppConfig={})), f"{FIRST_COMPONENT}.eppConfig", "REQUIRED"),

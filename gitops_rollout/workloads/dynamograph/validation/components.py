@@ -12,7 +12,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.quantity import quantity_to_nano
 from gitops_rollout.workloads.dynamograph.constants import FRONTEND_SIDECAR
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
-from gitops_rollout.workloads.dynamograph.validation.versions import BEFORE_1_6
+from gitops_rollout.workloads.dynamograph.validation.versions import BEFORE_1_6, BEFORE_1_8
 from gitops_rollout.workloads.validation.upstream import schema_problem, webhook_problem, webhook_rule
 from gitops_rollout.workloads.values import is_negative, problem, read_count
 
@@ -48,7 +48,7 @@ def _is_scaled_externally(component: Component) -> bool:
 def _check_node_count(graph: GraphManifest, component: Component) -> Iterator[Problem]:
     path, nodes = f"{component.path}.multinode.nodeCount", at(component.as_v1beta1, "multinode", "nodeCount")
     if nodes is None and graph.is_v1alpha1:
-        yield schema_problem(path, "REQUIRED", "write how many nodes one replica takes")
+        yield schema_problem(path, "REQUIRED", "write how many nodes one replica takes", BEFORE_1_8)
     if nodes is not None and read_count(nodes, 2) < 2:
         yield problem(path, "RANGE", f"{nodes} is less than 2; leave multinode out for one node")
 
