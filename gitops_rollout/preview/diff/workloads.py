@@ -413,7 +413,7 @@ def _update_impact(kind: Kind, specs: tuple[Spec, Spec], before: Side, after: Si
     old_controls = replica_ownership.controls_as_published(kind, was.policy, old.controls, old.controls)
     controls = replica_ownership.controls_as_published(kind, now.policy, new.controls, old_controls)
     old, new = replace(old, controls=old_controls), replace(new, controls=controls)
-    impact = compare_specs(kind, old, new)
+    impact = compare_specs(kind, old, replace(new, text=kind.keep_spelling([old.text], new.text)))
     if unabortable := check_abort(kind, old, new):
         rejections = (*impact.rejections, *unabortable)
         impact = replace(impact, verdict=Verdict.REJECT, components=(), rejections=rejections)

@@ -16,5 +16,5 @@ def command_line(graph: GraphManifest, component: Component) -> str:
 
 
 def literal_variables(graph: GraphManifest, component: Component) -> dict[str, str]:
-    entries = (*sequence(graph.spec.get(graph.env_field)), *sequence(component.main_container.get("env")))
+    entries = (*graph.variables, *sequence(component.main_container.get("env")))
     return {text(at(entry, "name")): text(at(entry, "value")) for entry in entries}

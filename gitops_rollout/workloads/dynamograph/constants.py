@@ -23,7 +23,6 @@ LPX = "lpx"
 COMPONENT_TYPES = ("frontend", "worker", "prefill", "decode", "planner", "epp", LPX)
 """`epp` is an endpoint picker: the router that an InferencePool asks to choose a worker."""
 WORKER_TYPES = ("worker", "prefill", "decode")
-"""The component types that share the operator's single worker hash."""
 
 FRAMEWORKS = ("sglang", "vllm", "trtllm")
 INTRA_POD, INTER_POD = "IntraPod", "InterPod"

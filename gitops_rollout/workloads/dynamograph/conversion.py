@@ -29,6 +29,7 @@ _UNCHANGED_FIELDS = (
     "multinode",
     "roles",
     "lpx",
+    "retune",
     "modelRef",
     "eppConfig",
     "topologyConstraint",
@@ -145,14 +146,16 @@ def pod_template(service: Object) -> Object:
 def main_container(service: Object) -> Object:
     """Build the `main` container from the service's own fields and `extraPodSpec.mainContainer`.
 
-    `mainContainer` wins, except that variables are merged by name and volume mounts are concatenated.
+    `mainContainer` wins, except that variables are merged by name, and their sources and volume mounts are
+    concatenated.
     """
     from_fields = _container_from_service_fields(service)
     override = mapping(mapping(service.get("extraPodSpec")).get("mainContainer"))
     merged = mapping(overlay(from_fields, override))
     env = merge_env(sequence(from_fields.get("env")), sequence(override.get("env")))
-    mounts = [*sequence(override.get("volumeMounts")), *sequence(from_fields.get("volumeMounts"))]
-    lists: Object = {"env": env or None, "volumeMounts": mounts or None}
+    lists: Object = {"env": env or None}
+    for field in ("envFrom", "volumeMounts"):
+        lists[field] = [*sequence(override.get(field)), *sequence(from_fields.get(field))] or None
     return {**without(merged, tuple(lists)), **without_nulls(lists), "name": MAIN_CONTAINER}
 
 

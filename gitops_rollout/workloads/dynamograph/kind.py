@@ -115,7 +115,9 @@ class DynamoGraphKind(Kind):
         )
 
     def count_stopped_first(self, before: Object, after: Object, controls: Object) -> Thresholds:
-        return update_limits.count_stopped_first(before, after, controls, self.operator_mode)
+        return update_limits.count_stopped_first(
+            before, after, controls, self.operator_mode, self.upstream.version
+        )
 
     def canonical(self, text: Object) -> Json:
         return canonical_form.revision_form(text)

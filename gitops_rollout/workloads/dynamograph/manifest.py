@@ -90,7 +90,7 @@ class Component:
 
     @property
     def runs_model(self) -> bool:
-        """Whether it runs an inference engine. Unlike a worker, an LPX component has a hash of its own."""
+        """Whether it runs an inference engine. All such components of a graph share one hash."""
         return self.is_worker or self.is_lpx
 
     @property
@@ -197,6 +197,11 @@ class GraphManifest:
     @property
     def env_field(self) -> str:
         return "envs" if self.is_v1alpha1 else "env"
+
+    @property
+    def variables(self) -> list[Json]:
+        """The environment variables for all components."""
+        return sequence(self.spec.get(self.env_field))
 
     @property
     def components_path(self) -> str:

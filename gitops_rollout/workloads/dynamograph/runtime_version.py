@@ -15,7 +15,10 @@ from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManife
 from gitops_rollout.workloads.validation.upstream import webhook_rule
 from gitops_rollout.workloads.values import problem
 
-_VERSION_PATTERN = re.compile(r"v?(\d+)\.(\d+)\.(\d+)([-+._].*)?", re.ASCII)
+_NUMBER = "(0|[1-9][0-9]*)"
+_PRERELEASE = "(?:0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
+_VERSION_PATTERN = re.compile(rf"[vV]?{_NUMBER}\.{_NUMBER}\.{_NUMBER}(?:-{_PRERELEASE}(?:\.{_PRERELEASE})*)?")
+"""A semantic version. The operator reads no other tag, such as `1.8.0.post1`."""
 type Version = tuple[int, int, int]
 _HASHED_SINCE = (1, 5, 0)
 """The first runtime whose version the operator includes in its hash."""
@@ -60,12 +63,9 @@ def hashed_override(component: Component) -> Json:
     All versions before 1.5.0 hash alike. Return None if the image tag alone gives the same hash.
     """
     override = _override(component)
-    # A component's own template is compared by `main` even in sidecar mode: recorded revisions depend on it.
-    tagged = (
-        _runtime_tag_versions(component)
-        if component.uses_role_templates
-        else {_image_tag_version(component.main_container)}
-    )
+    tagged = _runtime_tag_versions(component)
+    if not component.uses_role_templates:  # Even in sidecar mode: recorded revisions depend on it.
+        tagged.add(_image_tag_version(component.main_container))
     effective = _hashed_version(override)
     if override is None or {effective} == set(map(_hashed_version, tagged)):
         return None

@@ -193,13 +193,6 @@ def test_a_new_lpx_build_restarts_its_pods_and_says_if_agents_are_not_counted(wr
     assert (affected_components(impact), impact.warnings) == ({"decode": ("RESTART", 9, 1)}, ())
 
 
-def test_an_lpx_component_does_not_restart_with_the_workers():
-    old, new = (beta(lpx()) for _ in range(2))
-    for manifest, image in ((old, IMAGE), (new, "engine:1.6.1")):
-        manifest["spec"]["components"].append(component("prefill", "prefill", podTemplate=pod(image)))
-    assert set(affected_components(update(old, new))) == {"prefill"}
-
-
 def test_lpx_needs_grove_and_may_start_from_its_minimum():
     assert warned(beta(lpx(minAvailable=2))) == []
     assert refused(annotated(beta(lpx()), enable_grove="false")) == [(f"{WORKER}.lpx", "GROVE_ONLY")]

@@ -73,9 +73,12 @@ def test_mounts_are_concatenated_with_the_main_containers_first() -> None:
     assert container["volumeMounts"] == [{"name": "b", "mountPath": "/b"}, {"name": "a", "mountPath": "/a"}]
 
 
-def test_env_from_of_the_main_container_replaces_env_from_secret() -> None:
-    own: Json = [{"configMapRef": {"name": "c"}}]
-    assert merged_main_container({"envFrom": own}, envFromSecret="s")["envFrom"] == own
+def test_env_from_secret_follows_env_from_of_the_main_container() -> None:
+    own = [{"configMapRef": {"name": "c"}}]
+    assert merged_main_container({"envFrom": own}, envFromSecret="s")["envFrom"] == [
+        *own,
+        {"secretRef": {"name": "s"}},
+    ]
     assert merged_main_container({"envFrom": []}, envFromSecret="s")["envFrom"] == [
         {"secretRef": {"name": "s"}}
     ]

@@ -378,10 +378,7 @@ class DynamoOperator:
         return by_namespace
 
     def _has_all_components(self, router: DesiredComponent, workers: tuple[Pod, ...]) -> bool:
-        """Return whether `workers` covers every worker component of the graph that the router uses.
-
-        An LPX component has a hash and so a namespace of its own, and is not required in the others.
-        """
+        """Return whether `workers` covers every worker component of the graph that the router uses."""
         engines = {
             name: component
             for (_, name), component in self._desired.items()

@@ -1,7 +1,8 @@
 """Parse a DynamoGraphDeployment (a "graph") into the desired state of each component, as the operator does.
 
-All workers of a graph share one hash, so a change to one of them rolls them all. Every other component has
-its own hash. Replica counts and update limits (the "controls") are not hashed. An environment variable can
+All workers and LPX components of a graph share one hash, so a change to one of them rolls them all. Every
+other component has its own hash. As in release 1.8, the graph's variables are hashed apart from a
+container's. Replica counts and update limits (the "controls") are not hashed. An environment variable can
 point a frontend at the workers of another graph.
 """
 
@@ -20,7 +21,7 @@ from gitops_rollout.workloads.dynamograph.constants import (
     SPEC_CONTROLS,
 )
 from gitops_rollout.workloads.dynamograph.grove import pods_per_node
-from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
+from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest, find_container
 from gitops_rollout.workloads.dynamograph.observation.frontend_readiness import FRONTEND_PORT
 from gitops_rollout.workloads.dynamograph.observation.pod_labels import GRAPH_LABEL
 from gitops_rollout.workloads.dynamograph.rendering.parallel import dynamo_namespace
@@ -192,27 +193,33 @@ def _update_limits(graph: GraphManifest, component: Component, replicas: int) ->
 
 
 def component_templates(graph: GraphManifest) -> dict[str, tuple[Component, str]]:
-    """Return each component with its template identifier, `name@hash`. All workers share one hash."""
-    left_out = (*SPEC_CONTROLS, "components", "services")
+    """Return each component with its template identifier, `name@hash`. All engines share one hash."""
+    left_out = (*SPEC_CONTROLS, "components", "services", graph.env_field)
     hashed_annotations: Object = {
         name: part for name, part in graph.annotations().items() if name in REVISIONED_ANNOTATIONS
     }
     shared: Json = [without(graph.spec, left_out), hashed_annotations]
     components = graph.by_name()
-    hashed_fields = {
-        name: without_budget(without(normalize_roles(component.as_v1beta1), COMPONENT_CONTROLS))
-        for name, component in components.items()
-    }
-    workers: Json = {
-        name: hashed_fields[name] for name, component in components.items() if component.is_worker
-    }
+    inputs = {name: _hashed_inputs(graph, component) for name, component in components.items()}
+    engines: Json = {name: inputs[name] for name, component in components.items() if component.runs_model}
     return {
-        name: (
-            component,
-            f"{name}@{_hash([shared, workers if component.is_worker else hashed_fields[name]])}",
-        )
+        name: (component, f"{name}@{_hash([shared, engines if component.runs_model else inputs[name]])}")
         for name, component in components.items()
     }
+
+
+def _hashed_inputs(graph: GraphManifest, component: Component) -> Json:
+    """Return a component as written, and what it gets from the graph's variables and the planner."""
+    own = without_budget(without(normalize_roles(component.as_v1beta1), COMPONENT_CONTROLS))
+    sidecars = (find_container(group.template, "initContainers", "runtime") for group in component.pod_groups)
+    mains = (find_container(group.template, "containers", "main") for group in component.pod_groups)
+    names = [
+        [at(entry, "name") for entry in sequence(container.get("env"))]
+        for container in (*mains, *filter(None, sidecars))
+    ]
+    inherited = [entry for entry in graph.variables if not all(at(entry, "name") in each for each in names)]
+    retune = [part.as_v1beta1.get("retune") for part in graph.components() if component.type == "frontend"]
+    return [own, inherited, [settings for settings in retune if at(settings, "enabled")]]
 
 
 def _hash(value: Json) -> str:

@@ -29,7 +29,7 @@ from gitops_rollout.workloads.dynamograph.controllers import may_be_one_gang
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.rendering.parallel import autoscaled_components
 from gitops_rollout.workloads.dynamograph.revision import canonical_form
-from gitops_rollout.workloads.dynamograph.revision.impact import changed_components
+from gitops_rollout.workloads.dynamograph.revision.restarts import changed_components
 from gitops_rollout.workloads.protocol import ROUTER, WORKER, RouterOnlyUpdate, TextWithContracts
 from gitops_rollout.workloads.values import without
 

@@ -22,16 +22,23 @@ from gitops_rollout.workloads.dynamograph.constants import (
     COMPONENT_CONTROLS,
     DEFAULT_ENFORCEMENT,
     IGNORED_ALPHA_FIELDS,
-    MAIN_CONTAINER,
     SPEC_CONTROLS,
     WORKER_TYPES,
 )
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest, map_components
 from gitops_rollout.workloads.dynamograph.revision.budgets import without_budget
 from gitops_rollout.workloads.dynamograph.revision.defaults import with_defaults
+from gitops_rollout.workloads.dynamograph.revision.variables import reference_order, with_graph_variables
 from gitops_rollout.workloads.dynamograph.roles import map_role_templates
 from gitops_rollout.workloads.dynamograph.runtime_version import hashed_override
-from gitops_rollout.workloads.dynamograph.schema import GRAPH, PROJECTED, UNKNOWN, crd_schema, type_table
+from gitops_rollout.workloads.dynamograph.schema import (
+    GRAPH,
+    PROJECTED,
+    RETUNE,
+    UNKNOWN,
+    crd_schema,
+    type_table,
+)
 from gitops_rollout.workloads.values import without, without_nulls
 
 _INHERITED_FIELDS = ("backendFramework", "priorityClassName", "providerOverride")
@@ -123,25 +130,13 @@ def _effective_template(graph: GraphManifest, template: Object) -> Object:
         # The pod template's own entries win over the graph's.
         if added := mapping(graph.spec.get(field)):
             metadata[field] = {**added, **mapping(metadata.get(field))}
-    env = sequence(graph.spec.get(graph.env_field))
-    containers = [
-        {**mapping(container), "env": merge_graph_env(env, sequence(mapping(container).get("env")))}
-        if env and mapping(container).get("name") == MAIN_CONTAINER
-        else container
-        for container in sequence(at(template, "spec", "containers"))
-    ]
+    containers = sequence(at(template, "spec", "containers"))
     spec: Object = {**mapping(template.get("spec")), "containers": [*containers]}
-    return {**template, "metadata": metadata, "spec": spec}
-
-
-def merge_graph_env(common: list[Json], own: list[Json]) -> list[Json]:
-    """Merge graph and component variables as the operator does: the component wins, sorted by name."""
-    named = {text(mapping(entry).get("name")): entry for entry in (*common, *own)}
-    return [named[name] for name in sorted(named)]
+    return {**template, "metadata": metadata, "spec": with_graph_variables(graph, spec)}
 
 
 def graph_wide_settings(graph: GraphManifest, component: Component) -> Object:
-    """Return the other graph-level settings that affect a component, including unknown fields."""
+    """Return the other settings outside a component that affect it, including unknown fields."""
     spec: Object = {field: graph.spec.get(field) for field in _INHERITED_FIELDS}
     spec["topologyConstraint"] = graph.topology()
     if component.type in WORKER_TYPES and (policy := transfer_policy(graph)):
@@ -150,8 +145,17 @@ def graph_wide_settings(graph: GraphManifest, component: Component) -> Object:
         "spec": canonicalize(spec, GRAPH, type_table()).form,
         "annotations": graph.revisioned_annotations(),
         "unknown": unknown_graph_fields(graph),
+        "references": reference_order(graph, component),
+        "retune": _retune_settings(graph) if component.type == "frontend" else None,
     }
     return {key: part for key, part in form.items() if part}
+
+
+def _retune_settings(graph: GraphManifest) -> Json:
+    """Return the planner's `retune`, from which the operator gives the frontend variables and a volume."""
+    written = (component.as_v1beta1.get("retune") for component in graph.components())
+    enabled = next((settings for settings in written if at(settings, "enabled") is True), None)
+    return enabled and canonicalize(enabled, RETUNE, type_table()).form
 
 
 def transfer_policy(graph: GraphManifest) -> Object:

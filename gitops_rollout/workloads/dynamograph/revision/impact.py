@@ -1,11 +1,10 @@
 """Predict what a change to a DynamoGraphDeployment does to its running pods.
 
-The released operator computes one hash for all worker components, so changing one worker restarts them all.
-Every other component rolls on its own, in place. The resulting `Impact` is shown by `diff` and in gates.
+`restarts` finds the components. The resulting `Impact` is shown by `diff` and in gates.
 
 Warning codes:
 
-    WORKERS_ROLL_TOGETHER        unchanged workers restart too
+    WORKERS_ROLL_TOGETHER        unchanged components restart too
     MOVES_AS_A_WHOLE             multi-node: Grove replaces the pods; without it a second generation is added
     PODS_NOT_COUNTED             the model build of an LPX component decides its number of agent pods
     RECREATES                    all pods of a component stop before new ones start
@@ -16,26 +15,36 @@ Warning codes:
     COMBINED_CHANGE              replica counts and templates change together
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.impact import ComponentImpact, Impact, Verdict
-from gitops_rollout.api.json_values import Object, at, sequence, text
+from gitops_rollout.api.json_values import at, sequence, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.workloads.changes.diff import SpecChanges, changed_keys, with_untouched
+from gitops_rollout.workloads.changes.diff import SpecChanges, with_untouched
 from gitops_rollout.workloads.dynamograph.constants import GROVE_STRATEGY
 from gitops_rollout.workloads.dynamograph.controllers import possible_controllers
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
-from gitops_rollout.workloads.dynamograph.revision.canonical_form import projections, without_crd_defaults
+from gitops_rollout.workloads.dynamograph.revision.canonical_form import without_crd_defaults
 from gitops_rollout.workloads.dynamograph.revision.controls import ON_DELETE, component_replicas
 from gitops_rollout.workloads.dynamograph.revision.diff import RESTART_ID_PATH, diff_graphs
+from gitops_rollout.workloads.dynamograph.revision.restarts import RestartCause, find_restarts
 from gitops_rollout.workloads.dynamograph.roles import AGENT, list_roles
 from gitops_rollout.workloads.dynamograph.validation.immutable_fields import check_update
 from gitops_rollout.workloads.dynamograph.validation.versions import with_assumed_version
 from gitops_rollout.workloads.validation.upstream import DEFAULT_RULES, UpstreamRules
 from gitops_rollout.workloads.values import problem
+
+_WHY_UNCHANGED_RESTARTS = {
+    RestartCause.SHARED_HASH: "restarts, too, because the operator has one hash for all workers",
+    RestartCause.MOVED_VARIABLES: (
+        "restarts, too, if Dynamo v1.8 or newer created the graph, because its variables are written in "
+        "another list or order"
+    ),
+    RestartCause.UNKNOWN_FIELD: "may restart, too, because the effect of a changed field is not known",
+}
 
 
 def compute_impact(
@@ -52,12 +61,13 @@ def compute_impact(
     configured in the settings, if any.
     """
     old, new = (replace(side, text=without_crd_defaults(side.text)) for side in (old, new))
-    changes, changed = diff_graphs(old, new), changed_components(old.text, new.text)
+    changes = diff_graphs(old, new)
+    causes = find_restarts(old.text, new.text, upstream.version, workers_share_hash=workers_share_hash)
     update_problems = check_update(old.text, old.controls, new)
     new, rejections = with_assumed_version(upstream).resolve_update(new, update_problems)
-    restart = tuple(restarted_components(old, new, changed, workers_share_hash=workers_share_hash))
+    restart = tuple(restarted_components(old, new, causes))
     scale = tuple(scaled_components(old, new))
-    warnings = [*new.warnings, *_update_warnings(old, new, changes, restart)]
+    warnings = [*new.warnings, *_update_warnings(old, new, changes, restart, causes)]
     warnings += _multinode_warnings(new, restart, operator_mode)
     if scale and restart:
         message = (
@@ -84,26 +94,14 @@ def _verdict(
     return Verdict.CONTROL_ONLY if changes.controls or changes.revision else Verdict.NO_CHANGE
 
 
-def changed_components(old: Object, new: Object) -> frozenset[str]:
-    """Return the components whose canonical form differs between two texts, or that only one has."""
-    return changed_keys(projections(old), projections(new))
-
-
-def restarted_components(
-    old: Spec, new: Spec, changed: Collection[str], *, workers_share_hash: bool = True
-) -> Iterator[ComponentImpact]:
-    """Yield the components that restart, appear or disappear, with pods counted at the new replicas.
-
-    `changed` is the result of `changed_components`.
-    """
+def restarted_components(old: Spec, new: Spec, restarts: Collection[str]) -> Iterator[ComponentImpact]:
+    """Yield the components that restart, appear or disappear, with pods counted at the new replicas."""
     requested = _restart_requested_for(old, new)
     before, after = GraphManifest(old.text).by_name(), GraphManifest(new.text).by_name()
-    workers = (name for name, component in (*before.items(), *after.items()) if component.is_worker)
-    workers_roll = workers_share_hash and any(name in changed for name in workers)
     for name, component in after.items():
         if name not in before:
             yield _component_impact(component, new, Verdict.TOPOLOGY)
-        elif name in changed or name in requested or (workers_roll and component.is_worker):
+        elif name in restarts or name in requested:
             yield _component_impact(component, new, Verdict.RESTART)
     for name in sorted(before.keys() - after.keys()):
         yield ComponentImpact(name, Verdict.TOPOLOGY)
@@ -145,18 +143,21 @@ def scaled_components(old: Spec, new: Spec) -> Iterator[ComponentImpact]:
 
 
 def _update_warnings(
-    old: Spec, new: Spec, changes: SpecChanges, restart: tuple[ComponentImpact, ...]
+    old: Spec,
+    new: Spec,
+    changes: SpecChanges,
+    restart: tuple[ComponentImpact, ...],
+    causes: Mapping[str, RestartCause],
 ) -> Iterator[Problem]:
-    graph, changed = GraphManifest(new.text), changed_components(old.text, new.text)
+    graph = GraphManifest(new.text)
     restarting = {entry.name: entry for entry in restart if entry.verdict is Verdict.RESTART}
     requested = _restart_requested_for(old, new)
     if requested:
         message = f"pods of {', '.join(sorted(requested))} restart as soon as this is published"
         yield problem(RESTART_ID_PATH, "RESTART_REQUESTED", message)
-    unchanged = sorted(name for name in restarting if name not in changed and name not in requested)
-    if unchanged:
-        message = f"{', '.join(unchanged)}: restarts, too, because the operator has one hash for all workers"
-        yield problem("", "WORKERS_ROLL_TOGETHER", message)
+    for cause, why in _WHY_UNCHANGED_RESTARTS.items():
+        if names := [name for name in causes if causes[name] is cause and name not in requested]:
+            yield problem("", "WORKERS_ROLL_TOGETHER", f"{', '.join(names)}: {why}")
     for name, component in graph.by_name().items():
         if name in restarting:
             yield from _restart_warnings(graph, component, restarting[name])

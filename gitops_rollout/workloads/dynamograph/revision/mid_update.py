@@ -17,7 +17,7 @@ from gitops_rollout.workloads.dynamograph.controllers import (
     possible_controllers,
 )
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
-from gitops_rollout.workloads.dynamograph.revision.impact import changed_components
+from gitops_rollout.workloads.dynamograph.revision.restarts import find_restarts
 from gitops_rollout.workloads.guarantees import MidUpdateEffects
 
 GRAPH_LABEL, HASH_LABEL = "nvidia.com/dynamo-graph-deployment-name", "nvidia.com/dynamo-worker-hash"
@@ -33,9 +33,8 @@ def mid_update_effects(  # noqa: PLR0913
     version: str | None = None,
 ) -> MidUpdateEffects:
     """Describe the effects for an update from `before` to `after`, in the worst possible mode."""
-    changed = changed_components(before, after)
-    components = GraphManifest(before).by_name() | GraphManifest(after).by_name()
-    if not any(component.is_worker and name in changed for name, component in components.items()):
+    components = GraphManifest(after).by_name()
+    if not any(components[name].is_worker for name in find_restarts(before, after, version)):
         return MidUpdateEffects()
     controllers = possible_controllers(configured, after, controls)
     controller = in_release(controllers[0], version)  # Of two possible modes, the one without Grove.

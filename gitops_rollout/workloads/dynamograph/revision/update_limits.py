@@ -11,7 +11,7 @@ from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManife
 from gitops_rollout.workloads.dynamograph.replica_limits import min_replicas
 from gitops_rollout.workloads.dynamograph.revision.budgets import read_max_unavailable, with_budgets
 from gitops_rollout.workloads.dynamograph.revision.controls import ON_DELETE, component_replicas
-from gitops_rollout.workloads.dynamograph.revision.impact import changed_components
+from gitops_rollout.workloads.dynamograph.revision.restarts import find_restarts
 from gitops_rollout.workloads.modelserving.int_or_percent import resolve_down, resolve_up
 
 _LIMIT_PREFIX = "nvidia.com/deployment-rolling-update-max-"
@@ -20,20 +20,15 @@ _INTEGER = re.compile(r"[0-9]{1,9}", re.ASCII)
 
 
 def count_stopped_first(
-    before: Object, after: Object, controls: Object, operator_mode: Dynamo | None
+    before: Object, after: Object, controls: Object, operator_mode: Dynamo | None, version: str | None
 ) -> Thresholds:
     """Count them for each component that restarts. If the operator's mode is unknown, take the worst."""
     modes = possible_controllers(operator_mode, after, controls)
     graph = GraphManifest(with_budgets(after, controls))
-    running = GraphManifest(before).by_name()
-    changed = changed_components(before, after)
-    # All workers share one hash.
-    workers_roll = any(
-        part.is_worker and part.name in changed for part in (*running.values(), *graph.components())
-    )
+    restarts = find_restarts(before, after, version)
     counts = {}
     for name, component in graph.by_name().items():
-        if name in running and (name in changed or (workers_roll and component.is_worker)):
+        if name in restarts:
             limit = max(_find_limit(graph, controls, component, mode) for mode in modes)
             counts[name] = min(limit, component_replicas(controls, name))
     return counts

@@ -17,7 +17,7 @@ from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.revision import canonical_form
 from gitops_rollout.workloads.dynamograph.revision.controls import release_groups
-from gitops_rollout.workloads.dynamograph.revision.impact import changed_components
+from gitops_rollout.workloads.dynamograph.revision.restarts import changed_components
 from gitops_rollout.workloads.protocol import ROUTER, WORKER
 from gitops_rollout.workloads.values import problem
 
