@@ -27,7 +27,7 @@ from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, S
 from gitops_rollout.preview.simulate.world import World
 from gitops_rollout.workloads.deployment.kind import DEPLOYMENT
 from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS as DYNAMO_MODES
-from gitops_rollout.workloads.dynamograph.controllers import in_release, possible_controllers
+from gitops_rollout.workloads.dynamograph.controllers import in_releases, possible_controllers
 from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS as KTHENA_VERSIONS
 from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
@@ -200,8 +200,10 @@ def _parse_controller[Version](parse: Callable[[str], Version], value: str) -> V
 
 
 def _make_dynamo(source: SimulatedSource) -> SimulatedController:
+    """Simulate the configured release, or else the one that stops the most pods."""
+    behaviors = in_releases(DYNAMO_MODES[_dynamo_mode(source)], source.upstream.dynamo_version)
     return DynamoOperator(
-        version=in_release(DYNAMO_MODES[_dynamo_mode(source)], source.upstream.dynamo_version)
+        version=min(behaviors, key=lambda each: (not each.deletes_old_workers, each.rolls_back_gradually))
     )
 
 

@@ -58,8 +58,8 @@ REVISIONED_ANNOTATIONS = (
 """Annotations of the graph that affect pods, and so are part of the revision."""
 
 WORKLOAD_PROVIDER = "nvidia.com/workload-provider"
-DISAGGREGATED_SET = "disaggregatedset"
-"""The workload provider that runs multi-node workers as one DisaggregatedSet of LeaderWorkerSets."""
+COMPONENT_PROVIDER, GROVE, DISAGGREGATED_SET = PROVIDERS = ("component", "grove", "disaggregatedset")
+"""The workload providers: the operator itself, Grove, or one DisaggregatedSet of LeaderWorkerSets."""
 ENABLE_DISAGGREGATED_SET = "nvidia.com/enable-disaggregatedset"
 ENABLE_GROVE = "nvidia.com/enable-grove"
 GROVE_STRATEGY = "nvidia.com/grove-update-strategy"

@@ -4,9 +4,9 @@ The operator runs a DynamoGraphDeployment with its own Deployments (managed), wi
 through the Grove orchestrator. `diff`, gate descriptions, commands and the simulator all take their
 statements about pods from the table here.
 
-Behaviour that has not been verified is assumed absent. The managed and lws rows were observed with the
-operator of August 2026 on a real API server; updates by Grove and DisaggregatedSets were not run. The
-`proposal` row describes Dynamo's proposal for revision-aware rollouts, which no release implements.
+`CONTROLLERS` describes releases 1.5 to 1.8 from their source, and `_BEFORE_1_5` the operator of August 2026
+as observed on a real API server. Behaviour that has not been verified is assumed absent. The `proposal` row
+describes Dynamo's proposal for revision-aware rollouts, which no release implements.
 docs/reference/compatibility.md lists the evidence.
 """
 
@@ -17,9 +17,12 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.dynamo_version import DynamoVersions
 from gitops_rollout.workloads.dynamograph.constants import (
+    COMPONENT_PROVIDER,
     DISAGGREGATED_SET,
     ENABLE_DISAGGREGATED_SET,
     ENABLE_GROVE,
+    GROVE,
+    PROVIDERS,
     WORKLOAD_PROVIDER,
 )
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
@@ -40,9 +43,9 @@ class OperatorBehavior:
     (`completeRollingUpdate` in the operator).
     """
     deletes_old_workers: bool
-    """Whether an outdated generation of workers is deleted.
+    """Whether the pods of an outdated generation of workers are deleted.
 
-    Otherwise it keeps running and serving. Only the managed mode calls the operator's `deleteOldWorkerDCDs`.
+    Otherwise it keeps running and serving.
     """
     accepts_restart_during_update: bool
     """Whether a new restart id is accepted during an update. Otherwise the whole object is rejected."""
@@ -56,7 +59,7 @@ CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
     Dynamo.MANAGED: OperatorBehavior(
         mode=Dynamo.MANAGED,
         surges=True,
-        rolls_back_gradually=False,
+        rolls_back_gradually=True,
         deletes_old_workers=True,
         accepts_restart_during_update=False,
         has_partitions=False,
@@ -73,8 +76,8 @@ CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
     Dynamo.LWS: OperatorBehavior(
         mode=Dynamo.LWS,
         surges=True,
-        rolls_back_gradually=False,
-        deletes_old_workers=False,
+        rolls_back_gradually=True,
+        deletes_old_workers=True,
         accepts_restart_during_update=False,
         has_partitions=False,
     ),
@@ -88,20 +91,33 @@ CONTROLLERS: Mapping[Dynamo, OperatorBehavior] = {
     ),
 }
 
-_DISAGGREGATED_SET = replace(CONTROLLERS[Dynamo.MANAGED], rolls_back_gradually=True)
-"""Unlike bare LeaderWorkerSets, those of a DisaggregatedSet are drained and deleted when outdated."""
+_DISAGGREGATED_SET = replace(CONTROLLERS[Dynamo.MANAGED])
+"""From 1.7 on, multi-node workers may run as one DisaggregatedSet, whose own controller replaces them."""
+
+DRAINS_WORKERS_SINCE = "v1.5"
+"""The first release that scales every outdated generation of workers down within the update's limits."""
+_BEFORE_1_5: Mapping[Dynamo, OperatorBehavior] = {
+    Dynamo.MANAGED: replace(CONTROLLERS[Dynamo.MANAGED], rolls_back_gradually=False),
+    Dynamo.LWS: replace(CONTROLLERS[Dynamo.LWS], rolls_back_gradually=False, deletes_old_workers=False),
+}
 
 
-GRADUAL_ROLLBACK_SINCE = "v1.5"
-"""The first release whose managed mode drains the workers of an abandoned update (from its release notes)."""
+def in_releases(behavior: OperatorBehavior, version: str | None) -> tuple[OperatorBehavior, ...]:
+    """Return how a mode behaves in a release. If that is unknown, return each possibility, newest first."""
+    if behavior is _DISAGGREGATED_SET or behavior.mode not in _BEFORE_1_5:
+        return (behavior,)
+    if version is None:
+        return behavior, _BEFORE_1_5[behavior.mode]
+    is_old = version in DynamoVersions(before=DRAINS_WORKERS_SINCE)
+    return (_BEFORE_1_5[behavior.mode] if is_old else behavior,)
 
 
-def in_release(behavior: OperatorBehavior, version: str | None) -> OperatorBehavior:
-    """Adjust a mode's behaviour to the operator's release. An unknown one is taken to lack every fix."""
-    is_fixed = version is not None and version in DynamoVersions(since=GRADUAL_ROLLBACK_SINCE)
-    if is_fixed and behavior.mode is Dynamo.MANAGED:
-        return replace(behavior, rolls_back_gradually=True)
-    return behavior
+def possible_behaviors(
+    configured: Dynamo | None, version: str | None, source_text: Object, controls: Object
+) -> tuple[OperatorBehavior, ...]:
+    """Return every way in which a graph may be updated, by provider and release."""
+    modes = possible_controllers(configured, source_text, controls)
+    return tuple(behavior for mode in modes for behavior in in_releases(mode, version))
 
 
 def may_be_one_gang(configured: Dynamo | None, source_text: Object, controls: Object) -> bool:
@@ -141,20 +157,33 @@ def possible_controllers(
 
 def _annotations_choose_grove(controls: Object) -> bool | None:
     """Return whether the graph's annotations select Grove, or None if they do not decide it."""
-    provider = at(controls, "metadata", "annotations", WORKLOAD_PROVIDER)
-    if provider in _PROVIDER_IS_GROVE:
-        return _PROVIDER_IS_GROVE[str(provider)]
-    enabled = at(controls, "metadata", "annotations", ENABLE_GROVE)
-    # If Grove is installed, the operator treats every value except "false" as true.
-    return None if enabled is None else enabled != "false"
+    annotations = _annotations(controls)
+    if annotations.get(WORKLOAD_PROVIDER) in PROVIDERS:
+        return annotations[WORKLOAD_PROVIDER] == GROVE
+    return None if annotations.get(ENABLE_GROVE) is None else not declines_grove(annotations)
 
 
 def _annotations_choose_disaggregated_set(controls: Object) -> bool:
     """Return whether the graph's annotations select a DisaggregatedSet, unless Grove runs the graph."""
-    annotations = mapping(at(controls, "metadata", "annotations"))
-    if WORKLOAD_PROVIDER in annotations:
-        return annotations[WORKLOAD_PROVIDER] == DISAGGREGATED_SET
-    return text(annotations.get(ENABLE_DISAGGREGATED_SET)).lower() == "true"
+    annotations = _annotations(controls)
+    return annotations.get(WORKLOAD_PROVIDER, _provider_without_grove(annotations)) == DISAGGREGATED_SET
 
 
-_PROVIDER_IS_GROVE: Mapping[str, bool] = {"grove": True, "component": False, DISAGGREGATED_SET: False}
+def _annotations(controls: Object) -> Object:
+    return mapping(at(controls, "metadata", "annotations"))
+
+
+def declines_grove(annotations: Object) -> bool:
+    return text(annotations.get(ENABLE_GROVE)).lower() == "false"
+
+
+def _provider_without_grove(annotations: Object) -> str:
+    is_enabled = text(annotations.get(ENABLE_DISAGGREGATED_SET)).lower() == "true"
+    return DISAGGREGATED_SET if is_enabled else COMPONENT_PROVIDER
+
+
+def providers_at_creation(configured: Dynamo | None, annotations: Object) -> tuple[str, ...]:
+    """Return the providers that the operator may record in a new graph, whichever one is written there."""
+    if declines_grove(annotations) or configured in (Dynamo.MANAGED, Dynamo.LWS):
+        return (_provider_without_grove(annotations),)
+    return (GROVE,) if configured is Dynamo.GROVE else (GROVE, _provider_without_grove(annotations))

@@ -10,7 +10,7 @@ from gitops_rollout.output.gates.text.message_layout import render_gate_message
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.reconcile.rendered_plan import offered_impact
 from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
-from gitops_rollout.workloads.protocol import Kind
+from gitops_rollout.workloads.validation.upstream import UpstreamRules
 from tests.planner.support.graphs import GraphStage, graph
 
 A, B, C = "engine:1.0.0", "engine:2.0.0", "engine:3.0.0"
@@ -28,18 +28,14 @@ def offered(before: Object, after: Object, *gates: str) -> GraphStage:
     return GraphStage(before, Policy()).settle().source(after).settle().through(*gates)
 
 
-def gate_text(stage: GraphStage, operator: Dynamo | None = None) -> str:
+def gate_text(stage: GraphStage, operator: Dynamo | None = None, release: str | None = None) -> str:
     """Return the text of the open gate."""
     assert stage.last is not None
-    plan, kind = stage.last.plan, _kind_for(operator)
+    plan, kind = stage.last.plan, DynamoGraphKind(operator, upstream=UpstreamRules(version=release))
     assert plan.gate is not None
     impact = offered_impact(kind, stage.key, plan)
     context = GateContext(plan.state, impact, plan.gate.revision, "dgd/chat", kind, plan.pruned_history)
     return render_gate_message(stage.key, context, plan.gate, "main:rollouts")
-
-
-def _kind_for(operator: Dynamo | None) -> Kind:
-    return DynamoGraphKind(operator)
 
 
 def note(stage: GraphStage) -> str:
@@ -84,19 +80,28 @@ def test_no_rollback_warning_under_grove() -> None:
     assert "If you abort" not in gate_text(offered(graph(A), graph(B)), Dynamo.GROVE)
 
 
-def test_multinode_without_grove_warns_about_leftover_workers() -> None:
-    body = gate_text(offered(multinode_graph(A), multinode_graph(B)), Dynamo.LWS)
+def test_multinode_without_grove_before_1_5_warns_about_leftover_workers() -> None:
+    body = gate_text(offered(multinode_graph(A), multinode_graph(B)), Dynamo.LWS, "v1.4")
     assert "GPUs are ADDED" in body
     assert "kubectl delete dcd -n serving -l nvidia.com/dynamo-graph-deployment-name=chat," in body
-    body = gate_text(offered(multinode_graph(A), multinode_graph(B), "all"), Dynamo.LWS)
+    body = gate_text(offered(multinode_graph(A), multinode_graph(B), "all"), Dynamo.LWS, "v1.4")
     assert "You must delete the leftovers" in body
     assert "nvidia.com/dynamo-worker-hash=HASH" in body
+
+
+@pytest.mark.parametrize("gates", [(), ("all",)])
+@pytest.mark.parametrize("operator", [Dynamo.LWS, None])
+@pytest.mark.parametrize("release", ["v1.5", "v1.8", None])
+def test_no_gate_asks_to_delete_workers_that_the_operator_may_be_draining(gates, operator, release):
+    body = gate_text(offered(multinode_graph(A), multinode_graph(B), *gates), operator, release)
+    assert "kubectl delete" not in body
+    assert ("until you delete" in body) == (release is None)
 
 
 def test_rollback_gate_names_the_leftovers_of_the_candidate() -> None:
     stage = offered(multinode_graph(A), multinode_graph(B), "all")
     stage.source(multinode_graph(A)).settle()
-    assert f"that does not run {stage.state.stable}" in gate_text(stage, Dynamo.LWS)
+    assert f"that does not run {stage.state.stable}" in gate_text(stage, Dynamo.LWS, "v1.4")
 
 
 def test_unknown_operator_setup_gets_the_worst_case_warning() -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
@@ -142,3 +143,15 @@ def test_a_null_field_of_v1alpha1_is_dropped_with_a_warning():
 @pytest.mark.parametrize("written", ["1.6", "v1.6", "V1.6.2", "1.6.0-rc1"])
 def test_a_release_is_named_by_its_minor_version(written):
     assert parse_dynamo_version(written) == "v1.6"
+
+
+@pytest.mark.parametrize(("release", "stopped"), [("v1.4", 0), ("v1.5", 2), ("v1.8", 2), (None, 2)])
+def test_leader_worker_sets_lose_a_quarter_of_their_replicas_from_1_5_on(release, stopped):
+    old, new = (
+        accepted(beta(shared() | {"replicas": 8, "podTemplate": gpu_pod(1, image)}))
+        for image in (IMAGE, "engine:1.7.0")
+    )
+    kind = DynamoGraphKind(Dynamo.LWS, upstream=UpstreamRules(version=release))
+    assert kind.count_stopped_first(old.text, new.text, new.controls) == {"decode": stopped}
+    (warning,) = kind.impact(old, new).warnings
+    assert ("up to 2 may stop" in warning.message) == bool(stopped)

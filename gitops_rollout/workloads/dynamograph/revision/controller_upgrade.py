@@ -7,12 +7,13 @@ their Deployments, so a changed default could still restart everything.
 
 from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object
+from gitops_rollout.api.settings.dynamo_version import parse_dynamo_version
 from gitops_rollout.workloads.changes.controller_upgrade import (
     UNREADABLE_WORKLOAD,
     UpgradeImpact,
     count_pods_at_risk,
 )
-from gitops_rollout.workloads.dynamograph.controllers import possible_controllers
+from gitops_rollout.workloads.dynamograph.controllers import possible_behaviors
 from gitops_rollout.workloads.dynamograph.revision.controls import controls_of
 from gitops_rollout.workloads.protocol import Kind
 
@@ -23,10 +24,10 @@ def predict_dynamo_upgrade(mode: Dynamo | None, version: str, kind: Kind, manife
     if footprint is None:
         return UNREADABLE_WORKLOAD
     total, _unprotected = footprint
-    controllers = possible_controllers(mode, manifest, controls_of(manifest))
+    controllers = possible_behaviors(mode, _parse_release(version), manifest, controls_of(manifest))
     if not total.pods:
         return UpgradeImpact("no", total, "it has no pods")
-    if not all(controller.deletes_old_workers for controller in controllers):
+    if not controllers[0].deletes_old_workers:
         how = "old workers keep their GPUs until you delete them"
     elif not all(controller.surges for controller in controllers):
         how = "they stop one at a time, before their replacements start"
@@ -38,3 +39,11 @@ def predict_dynamo_upgrade(mode: Dynamo | None, version: str, kind: Kind, manife
         f"if {version} renders other pods, {how}. Parking is not available for graphs, so try the "
         "upgrade in staging",
     )
+
+
+def _parse_release(version: str) -> str | None:
+    """Return None for a name such as `main`."""
+    try:
+        return parse_dynamo_version(version)
+    except ValueError:
+        return None

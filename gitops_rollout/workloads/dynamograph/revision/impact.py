@@ -5,7 +5,7 @@
 Warning codes:
 
     WORKERS_ROLL_TOGETHER        unchanged components restart too
-    MOVES_AS_A_WHOLE             multi-node: Grove replaces the pods; without it a second generation is added
+    MOVES_AS_A_WHOLE             multi-node replicas are replaced whole, or before 1.5 perhaps only added
     PODS_NOT_COUNTED             the model build of an LPX component decides its number of agent pods
     RECREATES                    all pods of a component stop before new ones start
     RESTART_REQUESTED            a new restart id restarts pods at once, without waiting for a gate
@@ -25,12 +25,18 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.changes.diff import SpecChanges, with_untouched
 from gitops_rollout.workloads.dynamograph.constants import GROVE_STRATEGY
-from gitops_rollout.workloads.dynamograph.controllers import possible_controllers
+from gitops_rollout.workloads.dynamograph.controllers import (
+    DRAINS_WORKERS_SINCE,
+    OperatorBehavior,
+    in_releases,
+    possible_controllers,
+)
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import without_crd_defaults
 from gitops_rollout.workloads.dynamograph.revision.controls import ON_DELETE, component_replicas
 from gitops_rollout.workloads.dynamograph.revision.diff import RESTART_ID_PATH, diff_graphs
 from gitops_rollout.workloads.dynamograph.revision.restarts import RestartCause, find_restarts
+from gitops_rollout.workloads.dynamograph.revision.update_limits import count_stopped_first
 from gitops_rollout.workloads.dynamograph.roles import AGENT, list_roles
 from gitops_rollout.workloads.dynamograph.validation.immutable_fields import check_update
 from gitops_rollout.workloads.dynamograph.validation.versions import with_assumed_version
@@ -68,7 +74,7 @@ def compute_impact(
     restart = tuple(restarted_components(old, new, causes))
     scale = tuple(scaled_components(old, new))
     warnings = [*new.warnings, *_update_warnings(old, new, changes, restart, causes)]
-    warnings += _multinode_warnings(new, restart, operator_mode)
+    warnings += _multinode_warnings(old, new, restart, operator_mode, upstream.version)
     if scale and restart:
         message = (
             "replica counts and pod templates change together; use two commits to see the effect of each"
@@ -193,30 +199,40 @@ def _restart_warnings(
 
 
 def _multinode_warnings(
-    new: Spec, restart: tuple[ComponentImpact, ...], operator_mode: Dynamo | None
+    old: Spec, new: Spec, restart: tuple[ComponentImpact, ...], configured: Dynamo | None, version: str | None
 ) -> Iterator[Problem]:
     """Warn about how the operator updates the workers of a graph with multi-node components."""
     components = GraphManifest(new.text).by_name()
     restarting = [entry for entry in restart if entry.verdict is Verdict.RESTART and entry.pods]
-    multinode = [entry for entry in restarting if components[entry.name].multinode]
+    multinode = [entry.name for entry in restarting if components[entry.name].multinode]
     if not multinode:
         return
-    controllers = possible_controllers(operator_mode, new.text, new.controls)
+    modes = possible_controllers(configured, new.text, new.controls)
+    behaviors = in_releases(modes[0], version)  # If two modes are possible, this is the one without Grove.
     workers = [entry for entry in restarting if components[entry.name].is_worker]
-    names = ", ".join(entry.name for entry in multinode)
-    controller = controllers[0]  # If two modes are possible, this is the one without Grove.
-    if controller.deletes_old_workers or not workers:
-        # The restarted pods replace the old ones, so none are left behind.
-        how = "each is replaced whole" if controller.surges else "Grove replaces them one after the other"
-        message = f"{names}: replicas span several nodes; {how}"
-        yield problem("", "MOVES_AS_A_WHOLE", message)
-        return
-    # With LeaderWorkerSets the operator never deletes the old workers, so the new ones come on top.
-    pods, gpus = sum(entry.pods for entry in workers), sum(entry.gpus for entry in workers)
-    unsure = "without Grove (set `dynamo:` or --dynamo), " if len(controllers) > 1 else ""
-    message = (
-        f"{names}: replicas span several nodes; {unsure}the operator starts a second generation of "
-        f"{', '.join(entry.name for entry in workers)} and deletes nothing: {pods} pods and {gpus} GPUs are "
-        "ADDED. Both generations serve until you delete the first"
-    )
+    effects = []
+    if behaviors[0].deletes_old_workers or not workers:
+        stopped = count_stopped_first(old.text, new.text, new.controls, configured, version)
+        effects.append(_describe_replacement(behaviors[0], sum(stopped.get(name, 0) for name in multinode)))
+    if workers and not behaviors[-1].deletes_old_workers:
+        conditions = ["without Grove (set `dynamo:` or --dynamo), "] if len(modes) > 1 else []
+        conditions += [f"before Dynamo {DRAINS_WORKERS_SINCE} (set `dynamoVersion`), "] if effects else []
+        effects.append("".join(conditions) + _describe_second_generation(workers))
+    message = f"{', '.join(multinode)}: replicas span several nodes; {'; '.join(effects)}"
     yield problem("", "MOVES_AS_A_WHOLE", message)
+
+
+def _describe_replacement(behavior: OperatorBehavior, stopped_first: int) -> str:
+    if not behavior.surges:
+        return "Grove replaces them one after the other"
+    gap = f", and up to {stopped_first} may stop before a new one is ready" if stopped_first else ""
+    return f"each is replaced whole{gap}"
+
+
+def _describe_second_generation(workers: Collection[ComponentImpact]) -> str:
+    pods, gpus = sum(entry.pods for entry in workers), sum(entry.gpus for entry in workers)
+    return (
+        f"the operator starts a second generation of {', '.join(entry.name for entry in workers)} and "
+        f"deletes nothing: {pods} pods and {gpus} GPUs are ADDED. Both generations serve until you delete "
+        "the first"
+    )

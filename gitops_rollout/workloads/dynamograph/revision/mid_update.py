@@ -12,8 +12,8 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.workloads.dynamograph.controllers import (
-    GRADUAL_ROLLBACK_SINCE,
-    in_release,
+    DRAINS_WORKERS_SINCE,
+    in_releases,
     possible_controllers,
 )
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
@@ -32,20 +32,21 @@ def mid_update_effects(  # noqa: PLR0913
     *,
     version: str | None = None,
 ) -> MidUpdateEffects:
-    """Describe the effects for an update from `before` to `after`, in the worst possible mode."""
+    """Describe the effects for an update from `before` to `after`, in the worst mode and release."""
     components = GraphManifest(after).by_name()
     if not any(components[name].is_worker for name in find_restarts(before, after, version)):
         return MidUpdateEffects()
-    controllers = possible_controllers(configured, after, controls)
-    controller = in_release(controllers[0], version)  # Of two possible modes, the one without Grove.
-    rollback_effect = "" if controller.rolls_back_gradually else _ABRUPT_ROLLBACK
-    if rollback_effect and version is None:
-        rollback_effect += _UNLESS_FIXED
-    if controller.deletes_old_workers:
-        return MidUpdateEffects(rollback_effect)
-    unsure = "" if len(controllers) == 1 else f"{_UNLESS_GROVE}, "
-    cleanup_notes = (f"{unsure}{_GENERATIONS_REMAIN}", *_cleanup_commands(key))
-    return MidUpdateEffects(f"{unsure}{_GENERATIONS_REMAIN}", cleanup_notes)
+    modes = possible_controllers(configured, after, controls)
+    behaviors = in_releases(modes[0], version)  # Of two possible modes, the one without Grove.
+    oldest = behaviors[-1]
+    if oldest.rolls_back_gradually:
+        return MidUpdateEffects()
+    if oldest.deletes_old_workers:
+        return MidUpdateEffects(_ABRUPT_ROLLBACK + (_UNLESS_FIXED if len(behaviors) > 1 else ""))
+    remain = _GENERATIONS_REMAIN if len(modes) == 1 else f"{_UNLESS_GROVE}, {_GENERATIONS_REMAIN}"
+    if len(behaviors) > 1:  # Under a newer operator, the commands would delete serving workers in mid-update.
+        return MidUpdateEffects(f"{_IF_OLD}, {remain}. {_OTHERWISE_GRADUAL}")
+    return MidUpdateEffects(remain, (remain, *_cleanup_commands(key)))
 
 
 def _cleanup_commands(key: WorkloadKey) -> tuple[str, ...]:
@@ -63,8 +64,10 @@ _ABRUPT_ROLLBACK = (
     "back. If they do not, roll back now"
 )
 _UNLESS_FIXED = (
-    f". From Dynamo {GRADUAL_ROLLBACK_SINCE} on, a rollback is gradual and need not wait; set `dynamoVersion`"
+    f". From Dynamo {DRAINS_WORKERS_SINCE} on, a rollback is gradual and need not wait; set `dynamoVersion`"
 )
+_OTHERWISE_GRADUAL = "Newer releases roll back gradually"
+_IF_OLD = f"under a Dynamo older than {DRAINS_WORKERS_SINCE} (unknown; set `dynamoVersion`)"
 _GENERATIONS_REMAIN = (
     "the operator starts another generation of workers and deletes neither. Both hold their GPUs and serve "
     "requests until you delete one"

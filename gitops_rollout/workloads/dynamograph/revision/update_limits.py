@@ -6,7 +6,7 @@ from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object, at
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.workloads.dynamograph.constants import GROVE_STRATEGY
-from gitops_rollout.workloads.dynamograph.controllers import OperatorBehavior, possible_controllers
+from gitops_rollout.workloads.dynamograph.controllers import OperatorBehavior, possible_behaviors
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.replica_limits import min_replicas
 from gitops_rollout.workloads.dynamograph.revision.budgets import read_max_unavailable, with_budgets
@@ -22,8 +22,8 @@ _INTEGER = re.compile(r"[0-9]{1,9}", re.ASCII)
 def count_stopped_first(
     before: Object, after: Object, controls: Object, operator_mode: Dynamo | None, version: str | None
 ) -> Thresholds:
-    """Count them for each component that restarts. If the operator's mode is unknown, take the worst."""
-    modes = possible_controllers(operator_mode, after, controls)
+    """Count them for each component that restarts. If mode or release is unknown, take the worst."""
+    modes = possible_behaviors(operator_mode, version, after, controls)
     graph = GraphManifest(with_budgets(after, controls))
     restarts = find_restarts(before, after, version)
     counts = {}
@@ -39,7 +39,8 @@ def _find_limit(graph: GraphManifest, controls: Object, component: Component, mo
         return _find_grove_limit(controls, component)
     if component.is_worker and not mode.deletes_old_workers:
         return 0
-    if component.multinode:  # the default of a LeaderWorkerSet
+    is_scaled_by_operator = component.is_worker and mode.mode is Dynamo.LWS
+    if component.multinode and not is_scaled_by_operator:  # the default of a LeaderWorkerSet
         return 1
     replicas = component_replicas(controls, component.name)
     if graph.uses_recreate_strategy(component):

@@ -11,7 +11,7 @@ from gitops_rollout.api.controllers import Dynamo as Way
 from gitops_rollout.api.documents.load import Limits, load
 from gitops_rollout.preview.simulate.cluster.manifests import Manifest
 from gitops_rollout.preview.simulate.controllers.dynamo import DynamoOperator
-from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS
+from gitops_rollout.workloads.dynamograph.controllers import CONTROLLERS, in_releases
 from tests.preview.simulate.support.graph_runs import beta
 
 EIGHT = {"Frontend": 1, "Decode": 8}
@@ -25,8 +25,9 @@ def graph(image: str, sizes: Mapping[str, int] = EIGHT, restart: str = "") -> Ma
     return Manifest(raw, document.value)
 
 
-def settled(way: Way, live: Manifest, start: int = 4) -> DynamoOperator:
-    dynamo = DynamoOperator(version=CONTROLLERS[way], startup_ticks=start)
+def settled(way: Way, live: Manifest, start: int = 4, release: str = "v1.4") -> DynamoOperator:
+    (behavior,) = in_releases(CONTROLLERS[way], release)
+    dynamo = DynamoOperator(version=behavior, startup_ticks=start)
     while dynamo.tick([live]):
         pass
     return dynamo
@@ -87,6 +88,15 @@ def test_lws_keeps_both_generations_serving_after_update_and_rollback() -> None:
         assert [len(reach.worker_sets) for reach in dynamo.reach] == [2]
     assert dynamo.tidy()
     assert generation_sizes(dynamo) == [8]
+
+
+@pytest.mark.parametrize("way", [Way.MANAGED, Way.LWS])
+def test_from_1_5_on_update_and_rollback_stop_a_quarter_of_the_workers(way: Way) -> None:
+    dynamo, fewest = settled(way, graph("a"), release="v1.5"), 8
+    for image in ["b"] * 7 + ["a"] * 30:
+        dynamo.tick([graph(image)])
+        fewest = min(fewest, ready(dynamo))
+    assert (fewest, generation_sizes(dynamo), dynamo.tidy()) == (6, [8], False)
 
 
 def test_grove_updates_without_surge() -> None:
