@@ -184,6 +184,7 @@ def _provider_without_grove(annotations: Object) -> str:
 
 def providers_at_creation(configured: Dynamo | None, annotations: Object) -> tuple[str, ...]:
     """Return the providers that the operator may record in a new graph, whichever one is written there."""
-    if declines_grove(annotations) or configured in (Dynamo.MANAGED, Dynamo.LWS):
+    lacks_grove = configured in (Dynamo.MANAGED, Dynamo.LWS) and ENABLE_GROVE not in annotations
+    if lacks_grove or declines_grove(annotations):
         return (_provider_without_grove(annotations),)
     return (GROVE,) if configured is Dynamo.GROVE else (GROVE, _provider_without_grove(annotations))

@@ -32,11 +32,11 @@ def override_target(component: Component) -> str:
 
 def clique_set_name_limit(graph: GraphManifest) -> int:
     """Return the longest name of a graph that its PodCliqueSet can take over unchanged."""
-    longest = max(map(_component_name_length, graph.components()), default=0)
+    longest = max(map(component_name_length, graph.components()), default=0)
     return max(SHORTEST_GRAPH_NAME, GROVE_NAME_LIMIT - longest)
 
 
-def _component_name_length(component: Component) -> int:
+def component_name_length(component: Component) -> int:
     """Add up the names of a component's scaling group, if it has one, and of its longest clique."""
     length = len(component.name)
     if pods_per_node(component) > 1:

@@ -76,3 +76,33 @@ def test_long_name_is_accepted_when_the_settings_rule_out_grove() -> None:
         True,
         False,
     ]
+
+
+@pytest.mark.parametrize(
+    ("length", "annotations", "mode", "errors", "warnings"),
+    [
+        (47, {}, Dynamo.MANAGED, [], []),
+        (48, {}, Dynamo.MANAGED, ["NAME_TOO_LONG"], []),
+        (48, {"nvidia.com/enable-grove": "False"}, Dynamo.GROVE, ["NAME_TOO_LONG"], []),
+        (48, {}, None, [], ["GROVE_ONLY"]),
+        (56, {}, Dynamo.GROVE, [], []),
+        (56, {"nvidia.com/enable-grove": "true"}, Dynamo.GROVE, [], []),
+        (57, {}, Dynamo.GROVE, ["NAME_TOO_LONG"], []),
+    ],
+)
+def test_a_workers_hash_counts_against_its_name_only_without_grove(
+    length, annotations, mode, errors, warnings
+):
+    value = graph(component()) | {"metadata": {"name": "g" * length, "annotations": annotations}}
+    checked = DynamoGraphKind(mode).check(value, "ml")
+    assert [[each.code for each in found] for found in (checked.problems, checked.warnings)] == [
+        errors,
+        warnings,
+    ]
+
+
+@pytest.mark.parametrize(
+    ("mode", "is_refused"), [(Dynamo.GROVE, True), (Dynamo.MANAGED, False), (None, False)]
+)
+def test_groves_limit_on_a_single_node_component_applies_only_under_grove(mode, is_refused):
+    assert bool(DynamoGraphKind(mode).check(graph(component("d" * 42)), "ml").problems) == is_refused

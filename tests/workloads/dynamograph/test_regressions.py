@@ -5,10 +5,12 @@ A number in a test's name is the prefix of the case's folder in the shared test 
 
 import pytest
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH as KIND
+from gitops_rollout.workloads.dynamograph.kind import DynamoGraphKind
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import source_text
 from gitops_rollout.workloads.rendering.injection import Injection
 from tests.shared import case
@@ -128,7 +130,7 @@ def test_31_generated_names_must_fit_into_a_label(type_: str, longest: int) -> N
         return value
 
     assert accepted(named(longest - 1))
-    (problem,) = checked(named(longest)).problems
+    (problem,) = DynamoGraphKind(Dynamo.MANAGED).check(named(longest), "serving").problems
     assert problem.code == "NAME_TOO_LONG"
     assert "64 characters" in problem.message
 

@@ -46,7 +46,7 @@ Warning codes:
     NOT_PUBLISHED      metadata that is not copied to the output branch
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from gitops_rollout.api.controllers import Dynamo
@@ -57,7 +57,8 @@ from gitops_rollout.api.semantics.crd_schema import ANY, Schema
 from gitops_rollout.api.semantics.crd_validation import validate_against_schema
 from gitops_rollout.api.semantics.paths import Path, format_path
 from gitops_rollout.workloads.dynamograph import runtime_version
-from gitops_rollout.workloads.dynamograph.constants import ENABLE_GROVE, WORKLOAD_PROVIDER
+from gitops_rollout.workloads.dynamograph.constants import COMPONENT_PROVIDER, GROVE, WORKLOAD_PROVIDER
+from gitops_rollout.workloads.dynamograph.controllers import providers_at_creation
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import source_text
 from gitops_rollout.workloads.dynamograph.revision.controls import controls_of
@@ -131,7 +132,7 @@ VALIDATOR: Validator[GraphManifest] = Validator(
         rollout_block.warn_holds_whole_graph,
         rollout_block.warn_affinity_not_kept,
         names.warn_name_shortened,
-        names.warn_grove_name_length,
+        names.warn_provider_name_length,
         runtime_version.warn_unknown_runtime_version,
         runtime_version.warn_obsolete_picker_config,
         operator_support.warn_restart_on_create,
@@ -175,19 +176,14 @@ def check_graph(
 
 
 def _with_provider_annotation(manifest: Object, operator_mode: Dynamo | None) -> Object:
-    """Annotate the graph with the configured workload provider, unless its annotations already choose one."""
-    existing, provider = GraphManifest(manifest).annotations(), _PROVIDERS.get(operator_mode)
-    if provider is None or {WORKLOAD_PROVIDER, ENABLE_GROVE} & existing.keys():
+    """Annotate the graph with the provider that the operator will choose, if that is known."""
+    existing = GraphManifest(manifest).annotations()
+    provider, *others = providers_at_creation(operator_mode, existing)
+    if others or WORKLOAD_PROVIDER in existing:
         return manifest
-    annotations = {**existing, WORKLOAD_PROVIDER: provider}
+    # The rules ask only whether it is Grove, and older releases know just these two.
+    annotations = {**existing, WORKLOAD_PROVIDER: GROVE if provider == GROVE else COMPONENT_PROVIDER}
     return {**manifest, "metadata": {**mapping(manifest.get("metadata")), "annotations": annotations}}
-
-
-_PROVIDERS: Mapping[Dynamo | None, str] = {
-    Dynamo.GROVE: "grove",
-    Dynamo.LWS: "component",
-    Dynamo.MANAGED: "component",
-}
 
 
 # Drop the fields of a v1alpha1 DynamoGraphDeployment that are written as null. Dynamo's own recipes contain

@@ -11,16 +11,19 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.dynamograph.constants import (
+    COMPONENT_PROVIDER,
     COMPONENT_TYPES,
     DISAGGREGATED_SET,
     ENABLE_GROVE,
+    GROVE,
     GROVE_NAME_LIMIT,
     HASH_SUFFIX,
     LEADER_SUFFIX,
     SHORTEST_GRAPH_NAME,
     WORKLOAD_PROVIDER,
 )
-from gitops_rollout.workloads.dynamograph.grove import clique_set_name_limit
+from gitops_rollout.workloads.dynamograph.controllers import declines_grove
+from gitops_rollout.workloads.dynamograph.grove import clique_set_name_limit, component_name_length
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.validation.names import LABEL_LENGTH, check_object_identity
 from gitops_rollout.workloads.validation.upstream import check_enum, schema_problem, webhook_problem
@@ -91,8 +94,12 @@ def _check_component_types(graph: GraphManifest, members: list[Component]) -> It
 
 
 def generated_name(graph_name: str, component: Component) -> str:
-    """Return the longest name that the operator derives from a component. Workers get a hash suffix."""
-    return f"{graph_name}-{component.name.lower()}{HASH_SUFFIX if component.is_worker else ''}"
+    """Return the longest name that is derived from a component. Without Grove, a worker's has a hash."""
+    return _service_name(graph_name, component) + (HASH_SUFFIX if component.is_worker else "")
+
+
+def _service_name(graph_name: str, component: Component) -> str:
+    return f"{graph_name}-{component.name.lower()}"
 
 
 def graph_name_room(component: Component) -> int:
@@ -130,59 +137,42 @@ def child_object_names(source_text: Object, name: str) -> frozenset[str]:
     return frozenset(generated_name(name.replace(".", "-"), component) for component in non_workers)
 
 
-def grove_name_length(graph_name: str, component: Component) -> int:
-    """Return the length that Grove limits for a multi-node component.
-
-    It adds up the names of the graph, the component and its longest clique (Grove's set of identical pods),
-    which is the component's name plus a suffix.
-    """
-    return len(graph_name) + 2 * len(component.name) + len(LEADER_SUFFIX)
-
-
 def runs_on_grove(graph: GraphManifest) -> bool | None:
     """Return whether Grove runs the graph, or None if that depends on whether Grove is installed.
 
-    `check_graph` adds the provider annotation if the settings name a mode. `enable-grove: "true"` alone gives
+    `check_graph` adds the provider annotation if the settings decide it. `enable-grove: "true"` alone gives
     None, because it has no effect without Grove. An LPX component runs nowhere else.
     """
     provider = graph.annotations().get(WORKLOAD_PROVIDER)
-    if graph.annotations().get(ENABLE_GROVE) == "false" or provider in ("component", DISAGGREGATED_SET):
+    if declines_grove(graph.annotations()) or provider in (COMPONENT_PROVIDER, DISAGGREGATED_SET):
         return False
-    return True if provider == "grove" or any(component.is_lpx for component in graph.components()) else None
-
-
-def warn_grove_name_length(graph: GraphManifest) -> Iterator[Problem]:
-    """Warn if a single-node component's name is too long for Grove even with the graph's name shortened."""
-    for component in graph.components() if runs_on_grove(graph) is not False else ():
-        length = len(graph.name[:SHORTEST_GRAPH_NAME]) + len(component.name)
-        if not component.multinode and length > GROVE_NAME_LIMIT:
-            message = (
-                f'"{component.name}" and the shortened name of the graph have {length} characters, but '
-                f"Grove allows {GROVE_NAME_LIMIT}; shorten it, or run the graph without Grove"
-            )
-            yield problem(_name_path(graph, component), "GROVE_ONLY", message)
+    return True if provider == GROVE or any(component.is_lpx for component in graph.components()) else None
 
 
 def check_generated_name_length(graph: GraphManifest) -> Iterator[Problem]:
-    """Check that generated names fit in a label and, for multi-node components, within Grove's limit."""
+    """Check the generated names against the limits of the graph's provider.
+
+    If that is unknown, a multi-node component must fit Grove's limit, and the other limits only warn.
+    """
+    on_grove = runs_on_grove(graph)
     for component in graph.components():
-        name = generated_name(graph.name, component)
-        if len(name) > LABEL_LENGTH:
-            message = (
-                f'the generated name "{name}" has {len(name)} characters, at most {LABEL_LENGTH} fit into a '
-                "label; shorten metadata.name or the component's name"
-            )
-            yield problem(_name_path(graph, component), "NAME_TOO_LONG", message)
-        grove = component.multinode and runs_on_grove(graph) is not False
-        if grove and _shortest_grove_name_length(graph, component) > GROVE_NAME_LIMIT:
-            yield webhook_problem(
-                _name_path(graph, component), "NAME_TOO_LONG", _too_long_message(graph.name, component)
-            )
+        path = _name_path(graph, component)
+        if why := _label_overflow(_service_name(graph.name, component)):
+            yield problem(path, "NAME_TOO_LONG", why)
+        elif on_grove is False and (why := _label_overflow(generated_name(graph.name, component))):
+            yield webhook_problem(path, "NAME_TOO_LONG", why)
+        if (on_grove or (on_grove is None and component.multinode)) and _exceeds_grove(graph, component):
+            yield webhook_problem(path, "NAME_TOO_LONG", _too_long_message(graph.name, component))
 
 
-def _shortest_grove_name_length(graph: GraphManifest, component: Component) -> int:
-    """Return `grove_name_length` after the operator has shortened the graph's name as far as it can."""
-    return grove_name_length(graph.name[:SHORTEST_GRAPH_NAME], component)
+def warn_provider_name_length(graph: GraphManifest) -> Iterator[Problem]:
+    """Warn of a name that is too long only with Grove, or only without it, while the provider is unknown."""
+    for component in graph.components() if runs_on_grove(graph) is None else ():
+        path = _name_path(graph, component)
+        if why := _label_overflow(generated_name(graph.name, component)):
+            yield problem(path, "GROVE_ONLY", f"unless Grove runs the graph, {why}")
+        if _exceeds_grove(graph, component):
+            yield problem(path, "GROVE_ONLY", _too_long_message(graph.name, component))
 
 
 def warn_name_shortened(graph: GraphManifest) -> Iterator[Problem]:
@@ -191,15 +181,35 @@ def warn_name_shortened(graph: GraphManifest) -> Iterator[Problem]:
     Older operators reject such graphs.
     """
     for component in graph.components() if runs_on_grove(graph) is not False else ():
-        shortened = _shortest_grove_name_length(graph, component)
-        if component.multinode and shortened <= GROVE_NAME_LIMIT < grove_name_length(graph.name, component):
+        is_shortened = len(graph.name) + component_name_length(component) > GROVE_NAME_LIMIT
+        if component.multinode and is_shortened and not _exceeds_grove(graph, component):
             yield problem(
                 _name_path(graph, component), "NAME_SHORTENED", _too_long_message(graph.name, component)
             )
 
 
+def _label_overflow(name: str) -> str:
+    if len(name) <= LABEL_LENGTH:
+        return ""
+    return (
+        f'the generated name "{name}" has {len(name)} characters, at most {LABEL_LENGTH} fit into a label; '
+        "shorten metadata.name or the component's name"
+    )
+
+
+def _exceeds_grove(graph: GraphManifest, component: Component) -> bool:
+    """Return whether a component's names are too long even with the graph's name shortened."""
+    length = len(graph.name[:SHORTEST_GRAPH_NAME]) + component_name_length(component)
+    return length > GROVE_NAME_LIMIT and not component.is_lpx
+
+
 def _too_long_message(graph_name: str, component: Component) -> str:
-    name, length = component.name.lower(), grove_name_length(graph_name, component)
+    name, length = component.name.lower(), len(graph_name) + component_name_length(component)
+    if not component.multinode:
+        return (
+            f'"{graph_name}" and the names made from "{name}" have {length} characters together, but Grove '
+            f"allows {GROVE_NAME_LIMIT}; shorten the component's name, or run the graph without Grove"
+        )
     return (
         f'"{graph_name}", "{name}" and "{name}{LEADER_SUFFIX}" have {length} characters together, but Grove '
         f"allows {GROVE_NAME_LIMIT} for a multinode component; shorten metadata.name or the component's "
