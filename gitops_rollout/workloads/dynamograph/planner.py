@@ -14,6 +14,12 @@ _SCALES_NOTHING_HERE = re.compile(
     re.VERBOSE,
 )
 """The global planner scales other graphs, and the other two only report their decisions."""
+_ONLY_RETUNES = (
+    re.compile(r"""\benable_load_scaling[\\"']*\s*:[\s\\"']*false""", re.IGNORECASE),
+    re.compile(r"""\benable_throughput_scaling[\\"']*\s*:[\s\\"']*false""", re.IGNORECASE),
+    re.compile(r"""\bretune[\\"']*\s*:(?!\s*null)"""),
+)
+"""All three must be written. Otherwise the planner may turn scaling by load back on."""
 _SINGLE_ROLE = re.compile(r"""["']mode[\\"']*\s*:\s*[\\"']*(prefill|decode)\b""")
 _MINIMUM = re.compile(r"""(prefill_|decode_|)min[_-]endpoint[\\"']*[:=\s]+(\d+)""")
 
@@ -24,8 +30,12 @@ def find_planners(source_text: Object) -> list[Component]:
     return [
         component
         for component in graph.components()
-        if component.type == "planner" and not _SCALES_NOTHING_HERE.search(command_line(graph, component))
+        if component.type == "planner" and _scales_workers(command_line(graph, component))
     ]
+
+
+def _scales_workers(line: str) -> bool:
+    return not _SCALES_NOTHING_HERE.search(line) and not all(part.search(line) for part in _ONLY_RETUNES)
 
 
 def planned_components(source_text: Object, controls: Object) -> frozenset[str]:

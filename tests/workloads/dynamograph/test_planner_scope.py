@@ -10,6 +10,7 @@ from gitops_rollout.workloads.replica_size import compare_smaller_workers
 from tests.preview.simulate.support.planners import planned_graph
 
 BOTH = {"Prefill", "Decode"}
+BOTH_OFF = '"enable_load_scaling": false, "enable_throughput_scaling":false'
 
 
 @pytest.mark.parametrize(
@@ -22,6 +23,10 @@ BOTH = {"Prefill", "Decode"}
         (["--config", '{"advisory": true}'], set()),
         (["--config", '{"environment": "virtual"}'], set()),
         (["--environment=virtual"], set()),
+        (["--config", '{"retune": {"executor": "dgdr"}, ' + BOTH_OFF + "}"], set()),
+        (["--config", "{" + BOTH_OFF + "}"], BOTH),
+        (["--config", '{"retune": null, ' + BOTH_OFF + "}"], BOTH),
+        (["--config", '{"retune": {"executor": "dgdr"}, "enable_throughput_scaling": false}'], BOTH),
         (["-m", "dynamo.global_planner"], set()),
     ],
 )
