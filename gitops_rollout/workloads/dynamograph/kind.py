@@ -85,7 +85,7 @@ class DynamoGraphKind(Kind):
         )
 
     def check_update(self, text: Object, controls: Object, new: Spec) -> tuple[Problem, ...]:
-        problems = immutable_fields.check_update(text, controls, new)
+        problems = immutable_fields.check_update(text, controls, new, self.operator_mode)
         return with_assumed_version(self.upstream).resolve(problems).errors
 
     def warning_applies(self, warning: Problem) -> bool:

@@ -100,6 +100,10 @@ class Component:
         return at(value, "minAvailable") or at(value, "spec", "minAvailable")
 
     @property
+    def uses_checkpoint(self) -> bool:
+        return at(self.feature("checkpoint"), "enabled") is True
+
+    @property
     def uses_role_templates(self) -> bool:
         """Whether its pods come from the templates of its roles, because it has none of its own."""
         return self.as_v1beta1.get("podTemplate") is None and has_role_templates(self.as_v1beta1)

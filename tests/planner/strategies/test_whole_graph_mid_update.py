@@ -3,7 +3,7 @@
 import pytest
 
 from gitops_rollout.api.controllers import Dynamo
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.output.gates.text.context import GateContext
 from gitops_rollout.output.gates.text.message_layout import render_gate_message
@@ -130,3 +130,14 @@ def test_commit_message_names_no_partition() -> None:
     stage = offered(graph(A), graph(B))
     stage.line.commit(stage.gate_changes)
     assert "partition" not in stage.run_pass().change_summary
+
+
+def test_the_way_back_to_the_former_engine_keeps_its_permission():
+    permission = ("metadata", "annotations", "nvidia.com/enable-backend-framework-change")
+    old = with_at(graph(A), ("spec", "backendFramework"), "vllm")
+    new = with_at(with_at(old, ("spec", "backendFramework"), "sglang"), permission, "true")
+    stage = offered(old, new, "all").source(old)
+    stage.run_pass()
+
+    (published,) = stage.graphs.values()
+    assert (at(published, "spec", "backendFramework"), at(published, *permission)) == ("vllm", "true")

@@ -155,3 +155,36 @@ def test_leader_worker_sets_lose_a_quarter_of_their_replicas_from_1_5_on(release
     assert kind.count_stopped_first(old.text, new.text, new.controls) == {"decode": stopped}
     (warning,) = kind.impact(old, new).warnings
     assert ("up to 2 may stop" in warning.message) == bool(stopped)
+
+
+def rejecting_releases(old, new):
+    return tuple(release for release in RELEASES if under(release).update(old, new).verdict is Verdict.REJECT)
+
+
+@pytest.mark.parametrize(
+    ("permission", "beside", "releases"),
+    [
+        ("True", frontend(), RELEASES[:4]),
+        ("false", frontend(), RELEASES),
+        ("true", component("planner", "planner"), RELEASES),
+        ("true", component("prefill", "prefill", multinode={"nodeCount": 2}), RELEASES),
+    ],
+)
+def test_an_annotation_permits_another_engine_from_1_8_on(permission, beside, releases):
+    old, new = (graph(beside, component(), backendFramework=name) for name in ("vllm", "sglang"))
+    assert rejecting_releases(old, annotated(new, enable_backend_framework_change=permission)) == releases
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "releases"),
+    [
+        (graph(component(type_="worker")), graph(component()), RELEASES[1:]),
+        (graph(component(type_=None)), graph(component()), ()),
+        (alpha_graph(), alpha_graph({"decode": service("frontend")}), RELEASES[1:]),
+        (alpha_graph(), alpha_graph({"decode": service(subComponentType="decode")}), ()),
+        (graph(component(replicas=2)), graph(component(replicas=2, minAvailable=2)), SINCE_1_6),
+        (graph(component()), graph(component(minAvailable=1)), ()),
+    ],
+)
+def test_type_and_default_minimum_are_immutable_in_newer_releases(old, new, releases):
+    assert rejecting_releases(old, new) == releases

@@ -21,6 +21,7 @@ from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.workloads.dynamograph.constants import (
     DEFAULT_REPLICAS,
     DEFAULT_RESTART,
+    ENABLE_ENGINE_CHANGE,
     GROVE_STRATEGY,
     REVISIONED_ANNOTATIONS,
     is_operator_annotation,
@@ -32,6 +33,7 @@ from gitops_rollout.workloads.values import explicit_count, read_count, without,
 
 ON_DELETE = "OnDelete"
 
+_ENGINE_CHANGE = ("metadata", "annotations", ENABLE_ENGINE_CHANGE)
 _PER_COMPONENT_KEYS = ("components", "minimums", BUDGETS, "floor", "paused")
 
 
@@ -185,15 +187,21 @@ def read_whole_graph_partition(_published: Object, _controls: Object) -> Thresho
     return {WHOLE: 0}
 
 
+def allows_engine_change(controls: Object) -> bool:
+    return text(at(controls, *_ENGINE_CHANGE)).lower() == "true"
+
+
 def defer_unsafe_changes(old: Object, new: Object) -> Object:
     """Return `new`, keeping the restart request and an `OnDelete` Grove strategy of `old` during a rollout.
 
     Under `OnDelete`, Grove replaces no pod by itself. Its update budgets can only fall. The limits of
     Deployments are pod template annotations and so belong to the revision. The restart request is kept
     because the operator rejects a new restart id during an update, and with it the whole object, even a
-    rollback.
+    rollback. A rollback also needs the permission to change the engine, so that stays too.
     """
     new = defer_larger_budgets(old, new)
+    if allows_engine_change(old) and not allows_engine_change(new):
+        new = with_at(new, _ENGINE_CHANGE, at(old, *_ENGINE_CHANGE))
     if new.get("restart") != old.get("restart"):
         others = {key: part for key, part in new.items() if key != "restart"}
         new = {**others, **({"restart": old["restart"]} if "restart" in old else {})}

@@ -69,7 +69,7 @@ def compute_impact(
     old, new = (replace(side, text=without_crd_defaults(side.text)) for side in (old, new))
     changes = diff_graphs(old, new)
     causes = find_restarts(old.text, new.text, upstream.version, workers_share_hash=workers_share_hash)
-    update_problems = check_update(old.text, old.controls, new)
+    update_problems = check_update(old.text, old.controls, new, operator_mode)
     new, rejections = with_assumed_version(upstream).resolve_update(new, update_problems)
     restart = tuple(restarted_components(old, new, causes))
     scale = tuple(scaled_components(old, new))

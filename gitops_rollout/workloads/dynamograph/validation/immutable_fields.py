@@ -7,13 +7,14 @@ Error codes:
 
     COMPONENT_SET    a component was added, removed or renamed
     IMMUTABLE        a change of framework, topology, transfer policy, minAvailable, single- or multi-node,
-                     node count, LPX, the target of an override, inter-pod layout, provider, or a power limit
+                     node count, type, the target of an override, inter-pod layout, provider, or a power limit
                      and the GPUs and nodes that it covers
     SCALING_ADAPTER  a change of replicas that a scaling adapter owns
 """
 
 from collections.abc import Container, Iterator
 
+from gitops_rollout.api.controllers import Dynamo
 from gitops_rollout.api.json_values import Json, Object, at, mapping, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.canonical import canonicalize, forms_equal
@@ -25,13 +26,14 @@ from gitops_rollout.workloads.dynamograph.constants import (
     POWER_LIMIT,
     WORKLOAD_PROVIDER,
 )
+from gitops_rollout.workloads.dynamograph.controllers import providers_at_creation
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import transfer_policy
-from gitops_rollout.workloads.dynamograph.revision.controls import component_replicas
+from gitops_rollout.workloads.dynamograph.revision.controls import allows_engine_change, component_replicas
 from gitops_rollout.workloads.dynamograph.revision.defaults import with_defaults
 from gitops_rollout.workloads.dynamograph.roles import list_roles
 from gitops_rollout.workloads.dynamograph.schema import COMPONENT, GRAPH, type_table
-from gitops_rollout.workloads.dynamograph.validation.versions import SINCE_1_6
+from gitops_rollout.workloads.dynamograph.validation.versions import BEFORE_1_8, SINCE_1_5, SINCE_1_6
 from gitops_rollout.workloads.validation.upstream import webhook_problem
 from gitops_rollout.workloads.values import read_count
 
@@ -39,12 +41,15 @@ _CREATE_NEW_GRAPH = "create a new graph under another name to change it"
 _LAYOUT_FIELDS = (("gpuMemoryService", "mode"), ("failover", "mode"))
 
 
-def check_update(old_text: Object, old_controls: Object, new: Spec) -> tuple[Problem, ...]:
+def check_update(
+    old_text: Object, old_controls: Object, new: Spec, operator_mode: Dynamo | None
+) -> tuple[Problem, ...]:
     """Return the forbidden changes in `new`, compared with the last accepted text and controls."""
     before, after = GraphManifest(old_text), GraphManifest(new.text)
     problems = [
+        *_check_engine(before, after, new.controls),
         *_check_graph_fields(before, after),
-        *_check_workload_provider(old_controls, new.controls),
+        *_check_workload_provider(old_controls, new.controls, operator_mode),
         *_check_component_set(before, after),
     ]
     old = before.by_name()
@@ -59,10 +64,29 @@ def _immutable(path: str, why: str = "", versions: Container[str] | None = None)
     return webhook_problem(path, "IMMUTABLE", f"immutable: {why}{_CREATE_NEW_GRAPH}", versions)
 
 
-def _check_graph_fields(before: GraphManifest, after: GraphManifest) -> Iterator[Problem]:
+def _check_engine(before: GraphManifest, after: GraphManifest, controls: Object) -> Iterator[Problem]:
+    """Reject another `backendFramework`, unless an annotation allows it. That works from 1.8 on."""
     old, new = (text(side.spec.get("backendFramework")) for side in (before, after))
-    if old != new:
-        yield _immutable("spec.backendFramework", f"{old or '(none)'} -> {new or '(none)'}; ")
+    if old == new:
+        return
+    change = f"{old or '(none)'} -> {new or '(none)'}"
+    obstacles = [
+        part.name for side in (before, after) for part in side.components() if _is_tied_to_engine(part)
+    ]
+    if not allows_engine_change(controls):
+        yield _immutable("spec.backendFramework", f"{change}; ")
+    elif obstacles:
+        yield _immutable("spec.backendFramework", f"{change}, as {obstacles[0]} depends on the engine; ")
+    else:
+        yield _immutable("spec.backendFramework", f"{change} needs Dynamo v1.8; ", BEFORE_1_8)
+
+
+def _is_tied_to_engine(component: Component) -> bool:
+    shares_gpus = any(component.feature(name) is not None for name, _ in _LAYOUT_FIELDS)
+    return component.type == "planner" or component.multinode or component.uses_checkpoint or shares_gpus
+
+
+def _check_graph_fields(before: GraphManifest, after: GraphManifest) -> Iterator[Problem]:
     if not _field_equal(GRAPH, "topologyConstraint", before.topology(), after.topology()):
         yield _immutable("spec.topologyConstraint")
     policies: list[Json] = [{"kvTransferPolicy": transfer_policy(side) or None} for side in (before, after)]
@@ -83,10 +107,12 @@ def _check_provider_override(path: str, old: Json, new: Json) -> Iterator[Proble
             yield _immutable(f"{path}.{field}")
 
 
-def _check_workload_provider(old: Object, new: Object) -> Iterator[Problem]:
-    """Reject a change of the provider annotation, which the operator sets when it creates the graph."""
+def _check_workload_provider(old: Object, new: Object, operator_mode: Dynamo | None) -> Iterator[Problem]:
+    """Reject a change of the provider annotation, except to the value that the operator wrote over it."""
     before, after = (at(side, "metadata", "annotations", WORKLOAD_PROVIDER) for side in (old, new))
-    if before != after:
+    chosen = providers_at_creation(operator_mode, mapping(at(old, "metadata", "annotations")))
+    is_correction = before is not None and before not in chosen and after in chosen
+    if before != after and not is_correction:
         path = f"metadata.annotations[{WORKLOAD_PROVIDER}]"
         yield webhook_problem(path, "IMMUTABLE", "immutable: only the operator writes it; leave it as it was")
 
@@ -108,6 +134,8 @@ def _check_component(old: Component, new: Component) -> Iterator[Problem]:
         yield _immutable(f"{new.path}.multinode.nodeCount", f"{old.nodes} -> {new.nodes}; ", SINCE_1_6)
     if old.is_lpx != new.is_lpx:
         yield _immutable(new.path, "the type cannot change to or from lpx; ")
+    else:
+        yield from _check_type(old, new)
     yield from _check_roles(old, new)
     constraints = (side.as_v1beta1.get("topologyConstraint") for side in (old, new))
     if not _field_equal(COMPONENT, "topologyConstraint", *constraints):
@@ -128,6 +156,16 @@ def _check_component(old: Component, new: Component) -> Iterator[Problem]:
     if read_count(old.override_minimum, 1) != read_count(new.override_minimum, 1):
         yield _immutable(f"{new.path}.providerOverride.value", "its minAvailable; ", SINCE_1_6)
     yield from _check_power_limit(old, new)
+
+
+def _check_type(old: Component, new: Component) -> Iterator[Problem]:
+    """Reject a change of the type once it is set. Each API version guards only its own field."""
+    is_service = "componentType" in old.as_written and "name" not in new.as_written
+    field, before = ("componentType", old.as_written) if is_service else ("type", old.as_v1beta1)
+    after = new.as_written if is_service else new.as_v1beta1
+    if before.get(field) and before[field] != after.get(field):
+        why = f"{before[field]} -> {after.get(field) or '(none)'}; "
+        yield _immutable(f"{new.path}.{field}", why, SINCE_1_5)
 
 
 def _check_roles(old: Component, new: Component) -> Iterator[Problem]:
@@ -184,6 +222,9 @@ def _check_counts(component: Component, old: Object, new: Object) -> Iterator[Pr
         # The operator would accept a move into the override, but only within one update.
         moved = "its removal would be published before the override that replaces it; "
         yield _immutable(f"{component.path}.minAvailable", moved if component.override_minimum else "")
+    minimum = read_count(after.get("minAvailable"), 1)
+    if min_available is None and minimum not in (1, at(old, "minimums", name)):
+        yield _immutable(f"{component.path}.minAvailable", "the operator has set it to 1; ", SINCE_1_6)
     has_adapter = "scalingAdapter" in before or "scalingAdapter" in after
     # Removing `replicas` is allowed and hands the count to the adapter. A count that stays must not change.
     handed_over = "scalingAdapter" in after and "replicas" not in after
