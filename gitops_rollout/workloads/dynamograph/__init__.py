@@ -6,7 +6,7 @@ class per rollout strategy and delegates to `validation`, `revision`, `rendering
 
 `schema` and `constants` list the fields, defaults and annotations. `manifest` presents both API versions as
 one `GraphManifest`, using `conversion`. `controllers` records how each operator mode behaves, and
-`runtime_version` what depends on the Dynamo runtime. The only I/O is `schema` loading the bundled CRDs.
+`runtime_version` finds a component's Dynamo runtime. The only I/O is `schema` loading the bundled CRDs.
 
 `command_line`, `roles` and `replica_limits` each read one part of a component. `planner` finds the workers
 that a planner scales, and `grove` describes the objects of a graph that Grove runs.

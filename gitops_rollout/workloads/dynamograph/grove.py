@@ -14,6 +14,9 @@ from gitops_rollout.workloads.dynamograph.constants import (
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.values import read_count
 
+CLIQUE = "PodCliqueTemplateSpec"
+"""The Grove type that describes a clique."""
+
 
 def pods_per_node(component: Component) -> int:
     """Count the engine, and the weight server and standby engines if they have pods of their own."""
@@ -27,7 +30,7 @@ def override_target(component: Component) -> str:
     """Return the Grove type to which a component's provider override applies."""
     is_forced = at(component.feature("grove"), "forceScalingGroup")
     is_group = component.multinode or component.is_lpx or pods_per_node(component) > 1 or is_forced
-    return "PodCliqueScalingGroupConfig" if is_group else "PodCliqueTemplateSpec"
+    return "PodCliqueScalingGroupConfig" if is_group else CLIQUE
 
 
 def clique_set_name_limit(graph: GraphManifest) -> int:

@@ -1,19 +1,15 @@
-"""The Dynamo runtime version of a component, and the rules that depend on it.
+"""The Dynamo runtime version of a component.
 
 The version comes from `runtimeVersionOverride`, or else from the tag of the image that runs Dynamo: that of
 the `runtime` init container in sidecar mode, and otherwise that of `main`. From 1.5.0 on, the operator
-includes it in the worker hash, and endpoint pickers (type `epp`) no longer take an `eppConfig`.
+includes it in the worker hash.
 """
 
 import re
-from collections.abc import Iterator
 
 from gitops_rollout.api.json_values import Json, Object, text
-from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.dynamograph.constants import MAIN_CONTAINER, RUNTIME_CONTAINER
-from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest, find_container
-from gitops_rollout.workloads.validation.upstream import webhook_rule
-from gitops_rollout.workloads.values import problem
+from gitops_rollout.workloads.dynamograph.manifest import Component, find_container
 
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = "(?:0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
@@ -22,8 +18,6 @@ _VERSION_PATTERN = re.compile(rf"[vV]?{_NUMBER}\.{_NUMBER}\.{_NUMBER}(?:-{_PRERE
 type Version = tuple[int, int, int]
 _HASHED_SINCE = (1, 5, 0)
 """The first runtime whose version the operator includes in its hash."""
-_NATIVE_PICKER_SINCE = (1, 5, 0)
-"""The first runtime whose endpoint picker takes no eppConfig."""
 
 
 def version_of(component: Component) -> Version | None:
@@ -37,11 +31,15 @@ def _override(component: Component) -> Version | None:
 
 
 def _runtime_tag_versions(component: Component) -> set[Version | None]:
-    """Return the versions in the tags of the images that run Dynamo. Each role may have its own."""
+    return set(map(_image_tag_version, runtime_containers(component)))
+
+
+def runtime_containers(component: Component) -> list[Object]:
+    """Return the containers that run Dynamo. Each role may have its own."""
     templates = [group.template for group in component.pod_groups]
     sidecars = [find_container(template, "initContainers", RUNTIME_CONTAINER) for template in templates]
     mains = [find_container(template, "containers", MAIN_CONTAINER) for template in templates]
-    return {_image_tag_version(container) for container in [*filter(None, sidecars)] or mains}
+    return [*filter(None, sidecars)] or mains
 
 
 def _image_tag_version(container: Object) -> Version | None:
@@ -74,45 +72,3 @@ def hashed_override(component: Component) -> Json:
 
 def _hashed_version(version: Version | None) -> Version | None:
     return version if version is not None and version >= _HASHED_SINCE else None
-
-
-def warn_unknown_runtime_version(graph: GraphManifest) -> Iterator[Problem]:
-    """Warn if a component's runtime version cannot be determined. Operators from 1.5 on reject that."""
-    unversioned = [
-        component
-        for component in graph.components()
-        if version_of(component) is None and not component.is_lpx
-    ]
-    if not unversioned:
-        return
-    names = ", ".join(component.name for component in unversioned)
-    message = (
-        f"{names}: the image tag is not a version such as 1.4.0. Newer operators refuse to create or change "
-        "it; set runtimeVersionOverride"
-    )
-    yield problem(f"{unversioned[0].path}.runtimeVersionOverride", "RUNTIME_VERSION", message)
-
-
-def warn_obsolete_picker_config(graph: GraphManifest) -> Iterator[Problem]:
-    """Warn about an eppConfig on an endpoint picker whose runtime no longer takes one."""
-    for component in graph.components():
-        version = version_of(component)
-        if component.type != "epp" or version is None or version < _NATIVE_PICKER_SINCE:
-            continue
-        if component.as_v1beta1.get("eppConfig") is not None:
-            message = (
-                "from runtime 1.5.0 on, an endpoint picker has no eppConfig, and newer operators refuse it; "
-                "remove it"
-            )
-            yield problem(f"{component.path}.eppConfig", "RUNTIME_VERSION", message)
-
-
-@webhook_rule()
-def check_picker_config_present(graph: GraphManifest) -> Iterator[Problem]:
-    """Reject an endpoint picker without an eppConfig, unless its runtime takes none."""
-    for component in graph.components():
-        version = version_of(component)
-        unconfigured = component.type == "epp" and component.as_v1beta1.get("eppConfig") is None
-        if unconfigured and (version is None or version < _NATIVE_PICKER_SINCE):
-            message = "an endpoint picker before runtime 1.5.0 needs its configuration"
-            yield problem(f"{component.path}.eppConfig", "REQUIRED", message)

@@ -16,6 +16,7 @@ from tests.workloads.dynamograph.manifests import (
     service,
     warned,
 )
+from tests.workloads.dynamograph.role_manifests import OVERRIDE
 from tests.workloads.modelserving.manifests import pod
 
 FIRST_COMPONENT = "spec.components[0]"
@@ -230,7 +231,11 @@ def test_spec_valid_for_the_operator_is_accepted(value: Object) -> None:
 
 
 WARNINGS: list[tuple[Object, list[tuple[str, str]]]] = [
-    (graph(env=[{"name": "A"}, {"name": "A"}]), [("spec.env[1]", "DUPLICATE_ENV")]),
+    (alpha_graph(envs=[{"name": "A"}, {"name": "A"}]), [("spec.envs[1]", "DUPLICATE_ENV")]),
+    (
+        graph(env=[{"name": "A"}, {"name": "A"}]),
+        [("spec.env[1].name", "DUPLICATE_ENTRY"), ("spec.env[1]", "DUPLICATE_ENV")],
+    ),
     (
         alpha_graph({"decode": service(envs=[{"name": "A"}, {"name": "A"}])}),
         [(f"{SERVICE}.envs[1]", "DUPLICATE_ENV")],
@@ -243,7 +248,7 @@ WARNINGS: list[tuple[Object, list[tuple[str, str]]]] = [
     (with_restart(), [("spec.restart", "RESTART_ON_CREATE")]),
     (graph(priorityClassName="high"), [("spec.priorityClassName", "GROVE_ONLY")]),
     (
-        graph(providerOverride={"apiVersion": "v1", "target": "t", "value": {}}),
+        graph(providerOverride=OVERRIDE | {"value": {"spec": {"template": OVERRIDE["value"]}}}),
         [("spec.providerOverride", "GROVE_ONLY")],
     ),
     (alpha_graph({"decode": service(dynamoNamespace="x")}), [(f"{SERVICE}.dynamoNamespace", "NO_EFFECT")]),

@@ -29,6 +29,7 @@ Error codes:
     IMAGE              an image name with a space or a non-ASCII character
     PORT               an invalid port number or name
     GROVE_ONLY         a Grove-only field in a graph that Grove does not run
+    RUNTIME_VERSION    a runtime version that is unknown, or does not fit a setting
     KIND               an unsupported apiVersion
 
 Warning codes:
@@ -41,7 +42,6 @@ Warning codes:
     AFFINITY_NOT_KEPT  revisionAffinity, which strategy Whole cannot enforce
     NAME_SHORTENED     the operator shortens the graph's name for Grove
     GROVE_ONLY         valid only if Grove runs the graph, which is not known
-    RUNTIME_VERSION    newer operators reject the component
     RESTART_ON_CREATE  a restart request, which is rejected when the object is first created
     NOT_PUBLISHED      metadata that is not copied to the output branch
 """
@@ -56,7 +56,6 @@ from gitops_rollout.api.semantics.canonical import canonicalize
 from gitops_rollout.api.semantics.crd_schema import ANY, Schema
 from gitops_rollout.api.semantics.crd_validation import validate_against_schema
 from gitops_rollout.api.semantics.paths import Path, format_path
-from gitops_rollout.workloads.dynamograph import runtime_version
 from gitops_rollout.workloads.dynamograph.constants import COMPONENT_PROVIDER, GROVE, WORKLOAD_PROVIDER
 from gitops_rollout.workloads.dynamograph.controllers import providers_at_creation
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
@@ -65,13 +64,17 @@ from gitops_rollout.workloads.dynamograph.revision.controls import controls_of
 from gitops_rollout.workloads.dynamograph.schema import ALPHA, BETA, KIND, OBJECTS, crd_schema, type_table
 from gitops_rollout.workloads.dynamograph.validation import (
     components,
+    engine_rules,
     experimental_features,
     graph_settings,
+    lpx_rules,
     names,
     operator_support,
     pods,
+    provider_overrides,
     role_rules,
     rollout_block,
+    runtime_rules,
     versions,
 )
 from gitops_rollout.workloads.protocol import CheckResult
@@ -97,18 +100,35 @@ VALIDATOR: Validator[GraphManifest] = Validator(
         versions.check_release_has_fields,
         components.check_replica_counts,
         components.check_endpoint_picker,
-        runtime_version.check_picker_config_present,
+        runtime_rules.check_version_is_known,
+        runtime_rules.check_picker_config,
+        runtime_rules.check_planner_version,
         components.check_references,
+        components.check_retune,
         components.check_storage_and_ingress,
         role_rules.check_roles,
         role_rules.check_role_templates,
-        role_rules.check_lpx,
         role_rules.check_multinode_type,
         role_rules.check_sidecar_mode,
+        role_rules.check_sidecar_features,
+        lpx_rules.check_lpx,
+        lpx_rules.check_graph_with_lpx,
+        lpx_rules.check_speculative_pair,
+        engine_rules.check_one_engine,
+        engine_rules.check_cache_path,
+        engine_rules.check_elastic_command,
+        engine_rules.check_checkpoint_failover,
+        provider_overrides.check_overrides,
+        provider_overrides.check_override_topology,
+        provider_overrides.check_one_kind_of_minimum,
+        provider_overrides.check_budgets,
         experimental_features.check_gpu_memory_service,
         experimental_features.check_failover,
         experimental_features.check_checkpoint,
+        experimental_features.check_checkpoint_owner,
         graph_settings.check_backend_framework,
+        graph_settings.check_variables,
+        graph_settings.check_group_restart,
         graph_settings.check_restart,
         graph_settings.check_topology,
         graph_settings.check_kv_transfer_policy,
@@ -133,8 +153,6 @@ VALIDATOR: Validator[GraphManifest] = Validator(
         rollout_block.warn_affinity_not_kept,
         names.warn_name_shortened,
         names.warn_provider_name_length,
-        runtime_version.warn_unknown_runtime_version,
-        runtime_version.warn_obsolete_picker_config,
         operator_support.warn_restart_on_create,
         operator_support.warn_grove_only_fields,
         operator_support.warn_ignored_fields,

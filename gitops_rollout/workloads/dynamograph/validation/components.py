@@ -31,7 +31,7 @@ def check_replica_counts(graph: GraphManifest) -> Iterator[Problem]:
         field, min_available = "minAvailable", component.as_v1beta1.get("minAvailable")
         if min_available is None:
             field, min_available = "providerOverride.value", component.override_minimum
-        if min_available is not None and read_count(min_available, 1) < 1:
+        if field == "minAvailable" and read_count(min_available, 1) < 1:
             yield schema_problem(f"{component.path}.{field}", "RANGE", f"{min_available} is less than 1")
         elif 0 < component.replicas < read_count(min_available, 1) and not _is_scaled_externally(component):
             message = f"{min_available} is more than the {component.replicas} replicas"
@@ -94,7 +94,7 @@ def _check_picker_config(path: str, config: Json) -> Iterator[Problem]:
 
 @webhook_rule()
 def check_references(graph: GraphManifest) -> Iterator[Problem]:
-    """Check each component's model, cache claim, frontend sidecar, runtime version and provider overrides."""
+    """Check each component's model, cache claim, frontend sidecar and runtime version."""
     for component in graph.components():
         path, value = component.path, component.as_v1beta1
         if isinstance(value.get("modelRef"), dict) and not text(at(value, "modelRef", "name")):
@@ -115,10 +115,6 @@ def check_references(graph: GraphManifest) -> Iterator[Problem]:
         if (version := text(value.get("runtimeVersionOverride"))) and not _VERSION.fullmatch(version):
             message = f'"{version}": write three numbers such as 1.4.0'
             yield schema_problem(f"{path}.runtimeVersionOverride", "RANGE", message)
-        yield from check_provider_override(f"{path}.providerOverride", value.get("providerOverride"))
-        for role in ("leader", "worker"):
-            override = at(value, "multinode", role, "providerOverride")
-            yield from check_provider_override(f"{path}.multinode.{role}.providerOverride", override)
 
 
 def _check_frontend_sidecar(graph: GraphManifest, component: Component) -> Iterator[Problem]:
@@ -144,14 +140,20 @@ def _container_names(pod_spec: Json) -> list[str]:
     return [text(at(container, "name")) for container in sequence(at(pod_spec, "containers"))]
 
 
-def check_provider_override(path: str, override: Json) -> Iterator[Problem]:
-    """Check that a providerOverride has an apiVersion and a value."""
-    if not isinstance(override, dict):
-        return
-    if not text(override.get("apiVersion")):
-        yield schema_problem(f"{path}.apiVersion", "REQUIRED", "name the API version of the override")
-    if override.get("value") is None:
-        yield schema_problem(f"{path}.value", "REQUIRED", "an override needs a value")
+@webhook_rule()
+def check_retune(graph: GraphManifest) -> Iterator[Problem]:
+    """Check that only a planner retunes, with a claim for its traces and one frontend to trace."""
+    types = [component.type for component in graph.components()]
+    for component in graph.components():
+        path, retune = f"{component.path}.retune", component.as_v1beta1.get("retune")
+        if retune is not None and component.type != "planner":
+            yield problem(path, "STRATEGY", "only a component of type planner can have it")
+        if at(retune, "enabled") is not True:
+            continue
+        if at(retune, "traceStorage") is None:
+            yield problem(f"{path}.traceStorage", "REQUIRED", "name the claim for the traces")
+        if (types.count("frontend"), types.count("planner")) != (1, 1):
+            yield problem(path, "STRATEGY", "it needs exactly one frontend and one planner in the graph")
 
 
 @webhook_rule()

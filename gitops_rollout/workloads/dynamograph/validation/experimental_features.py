@@ -18,6 +18,7 @@ from gitops_rollout.workloads.dynamograph.constants import (
 )
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
 from gitops_rollout.workloads.dynamograph.validation.components import quantity_in_nanos
+from gitops_rollout.workloads.dynamograph.validation.versions import SINCE_1_5
 from gitops_rollout.workloads.validation.names import dns_1123_error
 from gitops_rollout.workloads.validation.upstream import (
     check_enum,
@@ -129,3 +130,16 @@ def check_checkpoint(graph: GraphManifest) -> Iterator[Problem]:
             and component.feature(_GPU_MEMORY_SERVICE) is None
         ):
             yield problem(f"{path}.job.gmsClientContainers", "REQUIRED", f"it needs {_GPU_MEMORY_SERVICE}")
+
+
+@webhook_rule(SINCE_1_5)
+def check_checkpoint_owner(graph: GraphManifest) -> Iterator[Problem]:
+    """Check that only workers have a checkpoint, and none whose GPU memory is in another pod."""
+    for component in graph.components():
+        path = component.feature_path(_CHECKPOINT)
+        if component.uses_checkpoint and not component.is_worker:
+            yield problem(path, "STRATEGY", f"only {', '.join(WORKER_TYPES)} components can have it")
+        has_clients = at(component.feature(_CHECKPOINT), "job", "gmsClientContainers")
+        is_inter_pod = at(component.feature(_GPU_MEMORY_SERVICE), "mode") == INTER_POD
+        if is_inter_pod and (component.uses_checkpoint or has_clients):
+            yield problem(path, "STRATEGY", f"it needs {_GPU_MEMORY_SERVICE} in mode {INTRA_POD}")

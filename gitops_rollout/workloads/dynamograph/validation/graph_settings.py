@@ -1,8 +1,8 @@
 """Validation rules for the settings of a DynamoGraphDeployment (a "graph") that apply to all components.
 
-They cover the backend framework, restart requests, topology constraints, the policy for transferring the
-key-value (KV) cache between workers, operator annotations and volume claims. They mirror the checks of the
-CRD and the operator's webhook.
+They cover the backend framework, variables, restart requests, topology constraints, the policy for
+transferring the key-value (KV) cache between workers, operator annotations and volume claims. They mirror the
+checks of the CRD and the operator's webhook.
 """
 
 import re
@@ -12,18 +12,21 @@ from gitops_rollout.api.json_values import Json, Object, at, mapping, parse_natu
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.dynamograph.constants import (
     DEFAULT_RESTART,
-    DISAGGREGATED_SET,
     DISCOVERY_MODE,
     EXECUTOR_BACKEND,
     FRAMEWORKS,
+    GROVE_GROUP_RESTART,
     GROVE_STRATEGY,
     INTRA_POD,
     POWER_LIMIT,
+    PROVIDERS,
     WORKLOAD_PROVIDER,
 )
+from gitops_rollout.workloads.dynamograph.grove import pods_per_node
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest
-from gitops_rollout.workloads.dynamograph.validation.components import check_provider_override
+from gitops_rollout.workloads.dynamograph.validation.names import runs_on_grove
 from gitops_rollout.workloads.dynamograph.validation.pods import written_pod_metadata
+from gitops_rollout.workloads.dynamograph.validation.versions import SINCE_1_8
 from gitops_rollout.workloads.validation.names import label_error
 from gitops_rollout.workloads.validation.upstream import check_enum, schema_problem, webhook_rule
 from gitops_rollout.workloads.values import problem
@@ -34,16 +37,45 @@ _TRANSFER_POLICY_PATH = "spec.experimental.kvTransferPolicy"
 _ANNOTATION_VALUES = {
     GROVE_STRATEGY: ("RollingRecreate", "OnDelete", "Coherent"),
     DISCOVERY_MODE: ("pod", "container"),
-    WORKLOAD_PROVIDER: ("component", "grove", DISAGGREGATED_SET),
+    WORKLOAD_PROVIDER: PROVIDERS,
 }
 _EXECUTOR_BACKENDS = ("mp", "ray")
 _REQUIRED_CLAIM_FIELDS = ("size", "storageClass", "volumeAccessMode")
 
 
 def check_backend_framework(graph: GraphManifest) -> Iterator[Problem]:
-    """Check that the backend framework is supported and that the graph's providerOverride is complete."""
-    yield from check_enum("spec.backendFramework", graph.spec.get("backendFramework"), FRAMEWORKS)
-    yield from check_provider_override("spec.providerOverride", graph.spec.get("providerOverride"))
+    return check_enum("spec.backendFramework", graph.spec.get("backendFramework"), FRAMEWORKS)
+
+
+@webhook_rule(SINCE_1_8)
+def check_variables(graph: GraphManifest) -> Iterator[Problem]:
+    """Check that each of the graph's variables is defined once. v1alpha1 has no such rule."""
+    seen = set()
+    for index, entry in enumerate(() if graph.is_v1alpha1 else graph.variables):
+        path, name = f"spec.env[{index}]", text(at(entry, "name"))
+        if name in seen:
+            yield problem(f"{path}.name", "DUPLICATE_ENTRY", f"{name} is set twice; keep only the last one")
+        if at(entry, "value") and at(entry, "valueFrom") is not None:
+            yield problem(f"{path}.valueFrom", "STRATEGY", "write either value or valueFrom")
+        seen.add(name)
+
+
+@webhook_rule(SINCE_1_8)
+def check_group_restart(graph: GraphManifest) -> Iterator[Problem]:
+    """Check the annotation that replaces a whole multi-node replica when one of its pods restarts."""
+    path, value = f"metadata.annotations[{GROVE_GROUP_RESTART}]", graph.annotations().get(GROVE_GROUP_RESTART)
+    if value in (None, "false"):
+        return
+    groups = [component for component in graph.components() if component.multinode]
+    if value != "true":
+        yield problem(path, "ENUM", 'write "true" or "false"')
+    elif not groups or runs_on_grove(graph) is False:
+        yield problem(path, "STRATEGY", "it needs a multinode component that Grove runs; remove it")
+    for component in groups:
+        if component.feature("failover") is not None or pods_per_node(component) > 1:
+            yield problem(
+                path, "STRATEGY", f"{component.name} has failover or the inter-pod layout; remove it"
+            )
 
 
 @webhook_rule()
@@ -165,7 +197,10 @@ def _check_power_limit(path: str, entries: Object, component: Component) -> Iter
         return
     if not parse_natural(watts):
         yield problem(f"{path}[{POWER_LIMIT}]", "RANGE", f'"{watts}" is not a whole number of watts above 0')
-    if component.feature("gpuMemoryService") is not None:
+    pod = mapping(component.template.get("spec"))
+    containers = (*sequence(pod.get("containers")), *sequence(pod.get("initContainers")))
+    has_claims = any(at(container, "resources", "claims") for container in containers)
+    if has_claims or component.feature("gpuMemoryService") is not None:
         message = "a power limit cannot be combined with GPUs from resource claims; remove one of the two"
         yield problem(f"{path}[{POWER_LIMIT}]", "STRATEGY", message)
 

@@ -12,8 +12,8 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.dynamograph.constants import INTER_POD, is_operator_annotation
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import ignored_fields
-from gitops_rollout.workloads.dynamograph.roles import MULTINODE_ROLES, list_roles
 from gitops_rollout.workloads.dynamograph.validation.names import runs_on_grove
+from gitops_rollout.workloads.dynamograph.validation.provider_overrides import role_overrides
 from gitops_rollout.workloads.validation.upstream import webhook_rule
 from gitops_rollout.workloads.values import problem
 
@@ -43,19 +43,21 @@ def check_grove_only_fields(graph: GraphManifest) -> Iterator[Problem]:
 
 
 def _grove_only_paths(graph: GraphManifest) -> Iterator[str]:
-    for field in ("priorityClassName", "providerOverride"):
-        if graph.spec.get(field):
+    for field in (
+        "priorityClassName",
+        "providerOverride",
+        "experimental.kvTransferPolicy.clusterTopologyName",
+    ):
+        if at(graph.spec, *field.split(".")):
             yield f"spec.{field}"
     for component in graph.components():
         value = component.as_v1beta1
         for field in ("minAvailable", "providerOverride", "lpx"):
             if value.get(field) is not None:
                 yield f"{component.path}.{field}"
-        roles = {f"multinode.{name}": at(value, "multinode", name) for name in MULTINODE_ROLES}
-        roles |= {f"roles[{index}]": role for index, role in enumerate(list_roles(value))}
-        for path, role in roles.items():
-            if at(role, "providerOverride") is not None:
-                yield f"{component.path}.{path}.providerOverride"
+        yield from (path for path, _ in role_overrides(component))
+        if at(component.feature("grove"), "forceScalingGroup") is True:
+            yield f"{component.feature_path('grove')}.forceScalingGroup"
         for name in ("gpuMemoryService", "failover"):
             if at(component.feature(name), "mode") == INTER_POD:
                 yield f"{component.feature_path(name)}.mode"

@@ -1,4 +1,4 @@
-"""Validation rules for the roles of a Dynamo component, for LPX components and for sidecar mode.
+"""Validation rules for the roles of a Dynamo component, and for sidecar mode.
 
 They mirror the operator's webhook. The roles' pod templates are checked like any other, in `pods`.
 """
@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from gitops_rollout.api.json_values import at, text
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.workloads.dynamograph.constants import (
-    GROVE_STRATEGY,
     LPX,
     POWER_LIMIT,
     RUNTIME_CONTAINER,
@@ -16,7 +15,6 @@ from gitops_rollout.workloads.dynamograph.constants import (
 )
 from gitops_rollout.workloads.dynamograph.conversion import written_pod_fields
 from gitops_rollout.workloads.dynamograph.manifest import Component, GraphManifest, find_container
-from gitops_rollout.workloads.dynamograph.revision.controls import ON_DELETE
 from gitops_rollout.workloads.dynamograph.roles import (
     AGENT,
     LPX_ROLES,
@@ -25,8 +23,7 @@ from gitops_rollout.workloads.dynamograph.roles import (
     has_role_templates,
     list_roles,
 )
-from gitops_rollout.workloads.dynamograph.validation.components import check_provider_override
-from gitops_rollout.workloads.dynamograph.validation.versions import ONLY_1_6, SINCE_1_6, SINCE_1_7
+from gitops_rollout.workloads.dynamograph.validation.versions import ONLY_1_6, SINCE_1_6
 from gitops_rollout.workloads.validation.upstream import webhook_problem, webhook_rule
 from gitops_rollout.workloads.values import problem, read_count
 
@@ -56,9 +53,6 @@ def check_roles(graph: GraphManifest) -> Iterator[Problem]:
                     f"with {component.nodes} nodes the role {name} has {expected}; write that or remove it"
                 )
                 yield problem(f"{path}[{index}].replicas", "RANGE", message)
-            yield from check_provider_override(
-                f"{path}[{index}].providerOverride", role.get("providerOverride")
-            )
 
 
 @webhook_rule()
@@ -90,25 +84,6 @@ def _own_pod_fields(graph: GraphManifest, component: Component) -> list[str]:
     if graph.is_v1alpha1:
         return written_pod_fields(component.as_written)
     return [] if component.as_written.get("podTemplate") is None else ["podTemplate"]
-
-
-@webhook_rule()
-def check_lpx(graph: GraphManifest) -> Iterator[Problem]:
-    """Check that exactly the LPX components name a model build, and have nothing that LPX lacks."""
-    for component in graph.components():
-        value, path = component.as_v1beta1, component.path
-        if not component.is_lpx:
-            if value.get("lpx") is not None:
-                yield problem(f"{path}.lpx", "STRATEGY", f"only a component of type {LPX} can have it")
-            continue
-        if value.get("lpx") is None:
-            yield problem(f"{path}.lpx.buildId", "REQUIRED", "name the compiled model")
-        for field in ("multinode", "scalingAdapter", "topologyConstraint"):
-            if value.get(field) is not None:
-                yield problem(f"{path}.{field}", "STRATEGY", f"a component of type {LPX} cannot have it")
-        if graph.annotations().get(GROVE_STRATEGY) == ON_DELETE:
-            message = f"a graph with an {LPX} component needs RollingRecreate or Coherent"
-            yield webhook_problem(f"metadata.annotations[{GROVE_STRATEGY}]", "STRATEGY", message, SINCE_1_7)
 
 
 @webhook_rule(SINCE_1_6)
@@ -143,3 +118,19 @@ def check_sidecar_mode(graph: GraphManifest) -> Iterator[Problem]:
                 yield problem(
                     path, "STRATEGY", f"{subject}; on several nodes it needs a podTemplate per role"
                 )
+
+
+@webhook_rule(SINCE_1_6)
+def check_sidecar_features(graph: GraphManifest) -> Iterator[Problem]:
+    """Check that the role which answers requests has the sidecar, and that no feature rules it out."""
+    for component in graph.components():
+        templates = (group.template for group in component.pod_groups)
+        if not any(find_container(template, "initContainers", RUNTIME_CONTAINER) for template in templates):
+            continue
+        if not find_container(component.template, "initContainers", RUNTIME_CONTAINER):
+            message = f'the sidecar "{RUNTIME_CONTAINER}" belongs in the role that answers requests'
+            yield problem(f"{component.path}.roles", "REQUIRED", message)
+        features = [name for name in _SHARED_GPU_FEATURES if component.feature(name) is not None]
+        for name in (*features, *(["checkpoint"] if component.uses_checkpoint else [])):
+            message = f'it does not work beside the sidecar "{RUNTIME_CONTAINER}"; remove one of the two'
+            yield problem(component.feature_path(name), "STRATEGY", message)
