@@ -106,3 +106,27 @@ def test_a_workers_hash_counts_against_its_name_only_without_grove(
 )
 def test_groves_limit_on_a_single_node_component_applies_only_under_grove(mode, is_refused):
     assert bool(DynamoGraphKind(mode).check(graph(component("d" * 42)), "ml").problems) == is_refused
+
+
+@pytest.mark.parametrize(
+    ("annotations", "mode", "outcome"),
+    [
+        ({"workload_provider": "component"}, Dynamo.GROVE, "refused"),
+        ({"workload_provider": "component", "enable_grove": "false"}, Dynamo.GROVE, ""),
+        ({"workload_provider": "component"}, Dynamo.LWS, ""),
+        ({"workload_provider": "component"}, None, "warned"),
+        ({"workload_provider": "grove"}, Dynamo.MANAGED, "refused"),
+        ({"workload_provider": "grove", "enable_grove": "false"}, None, "refused"),
+        ({"workload_provider": "grove"}, None, ""),
+        ({"workload_provider": "disaggregatedset"}, Dynamo.LWS, "refused"),
+    ],
+)
+def test_a_written_provider_must_be_the_one_that_the_operator_chooses(annotations, mode, outcome):
+    checked = DynamoGraphKind(mode).check(annotated(graph(), **annotations), "serving")
+    assert ("refused" if checked.problems else "warned" if checked.warnings else "") == outcome
+
+
+@pytest.mark.parametrize(("mode", "is_refused"), [(Dynamo.GROVE, False), (None, True)])
+def test_a_provider_that_the_operator_has_overwritten_can_be_corrected(mode, is_refused):
+    old, new = (accepted(annotated(graph(), workload_provider=name)) for name in ("component", "grove"))
+    assert bool(DynamoGraphKind(mode).check_update(old.text, old.controls, new)) == is_refused

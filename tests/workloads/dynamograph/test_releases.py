@@ -37,6 +37,11 @@ from tests.workloads.modelserving.manifests import pod
 RELEASES = ("v1.4", "v1.5", "v1.6", "v1.7", "v1.8", "v1.10")
 SINCE_1_6 = RELEASES[2:]
 RETUNE = {"enabled": True, "traceStorage": {"claimName": "traces"}}
+DISAGGREGATED = {
+    "workload_provider": "disaggregatedset",
+    "enable_grove": "false",
+    "enable_disaggregatedset": "true",
+}
 TLS_PROBE = {"grpc": {"port": 9000, "mode": "TLS"}}
 PICKERS = component("picker", "epp", podTemplate=pod(IMAGE), replicas=2)
 
@@ -59,7 +64,7 @@ def accepting_releases(manifest):
         (alpha(lpx()), SINCE_1_6),
         (graph(PICKERS, component()), SINCE_1_6),
         (annotated(graph(), grove_update_strategy="Coherent"), SINCE_1_6),
-        (annotated(beta(shared()), workload_provider="disaggregatedset"), RELEASES[3:]),
+        (annotated(beta(shared()), **DISAGGREGATED), RELEASES[3:]),
         (beta(by_role(with_sidecar(pod(IMAGE)))), RELEASES[3:]),
         (graph(frontend(), component("planner", "planner", retune=RETUNE)), RELEASES[4:]),
         (
@@ -119,8 +124,8 @@ def test_the_minimum_in_a_provider_override_is_immutable():
 @pytest.mark.parametrize(
     ("annotations", "adds_gpus"),
     [
-        ({"workload_provider": "component"}, True),
-        ({"workload_provider": "disaggregatedset"}, False),
+        ({"workload_provider": "component", "enable_grove": "false"}, True),
+        (DISAGGREGATED, False),
         ({"enable_grove": "false", "enable_disaggregatedset": "true"}, False),
     ],
 )

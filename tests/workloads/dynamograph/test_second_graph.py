@@ -86,7 +86,7 @@ def test_ingress_from_which_the_operator_creates_nothing_is_accepted(fields):
         (NEW_GRAPH, with_ingress(ingressControllerClassName="traefik"), "route: Service/chat-router"),
         (NEW_GRAPH, with_ingress(useVirtualService=True, virtualServiceGateway="a"), "own VirtualService"),
         (NEW_GRAPH, OWNS_CLAIM, "cache, which would be deleted"),
-        (NEW_GRAPH, annotated(MULTINODE, workload_provider="disaggregatedset"), "DisaggregatedSet"),
+        (NEW_GRAPH, annotated(MULTINODE, enable_disaggregatedset="true"), "DisaggregatedSet"),
         (replace(NEW_GRAPH, gateway=AT_WORKERS), MULTINODE, "only its leaders answer"),
     ],
 )

@@ -184,11 +184,20 @@ def check_graph(
     type_ = OBJECTS.get(text(manifest.get("apiVersion")), OBJECTS[BETA])
     typed = canonicalize(without(manifest, ("status",)), type_, type_table())
     graph = GraphManifest(_with_provider_annotation(manifest, operator_mode))
+    written = GraphManifest(manifest).annotations()
     validator = replace(
         VALIDATOR,
+        error_rules=(
+            *VALIDATOR.error_rules,
+            lambda _: operator_support.check_written_provider(written, operator_mode),
+        ),
         known_fields=known_fields,
         upstream=versions.with_assumed_version(upstream),
-        warning_rules=(*VALIDATOR.warning_rules, lambda _: iter(null_warnings)),
+        warning_rules=(
+            *VALIDATOR.warning_rules,
+            lambda _: iter(null_warnings),
+            lambda _: operator_support.warn_written_provider(written, operator_mode),
+        ),
     )
     return validator.check(graph, manifest, typed, default_namespace)
 

@@ -7,9 +7,21 @@ existing object, and deprecated fields have no effect.
 import re
 from collections.abc import Iterator
 
-from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.controllers import Dynamo
+from gitops_rollout.api.json_values import Object, at, text
 from gitops_rollout.api.problems import Problem
-from gitops_rollout.workloads.dynamograph.constants import INTER_POD, is_operator_annotation
+from gitops_rollout.workloads.dynamograph.constants import (
+    COMPONENT_PROVIDER,
+    DISAGGREGATED_SET,
+    ENABLE_DISAGGREGATED_SET,
+    ENABLE_GROVE,
+    GROVE,
+    INTER_POD,
+    PROVIDERS,
+    WORKLOAD_PROVIDER,
+    is_operator_annotation,
+)
+from gitops_rollout.workloads.dynamograph.controllers import providers_at_creation
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
 from gitops_rollout.workloads.dynamograph.revision.canonical_form import ignored_fields
 from gitops_rollout.workloads.dynamograph.validation.names import runs_on_grove
@@ -18,6 +30,12 @@ from gitops_rollout.workloads.validation.upstream import webhook_rule
 from gitops_rollout.workloads.values import problem
 
 _CONVERTED_FIELDS = "nvidia.com/dgd-spec"
+_PROVIDER_PATH = f"metadata.annotations[{WORKLOAD_PROVIDER}]"
+_HOW_TO_CHOOSE = {
+    GROVE: f"set `dynamo: grove` and leave out {ENABLE_GROVE}",
+    COMPONENT_PROVIDER: f'add {ENABLE_GROVE}: "false" and leave out {ENABLE_DISAGGREGATED_SET}',
+    DISAGGREGATED_SET: f'add {ENABLE_GROVE}: "false" and {ENABLE_DISAGGREGATED_SET}: "true"',
+}
 
 
 def warn_restart_on_create(graph: GraphManifest) -> Iterator[Problem]:
@@ -25,6 +43,29 @@ def warn_restart_on_create(graph: GraphManifest) -> Iterator[Problem]:
     if graph.spec.get("restart") is not None:
         message = "the API server refuses a new object that asks for a restart; remove it once it is done"
         yield problem("spec.restart", "RESTART_ON_CREATE", message)
+
+
+@webhook_rule()
+def check_written_provider(annotations: Object, operator_mode: Dynamo | None) -> Iterator[Problem]:
+    """Reject a provider that the operator would overwrite in a new graph. It then refuses every update."""
+    written, possible = annotations.get(WORKLOAD_PROVIDER), providers_at_creation(operator_mode, annotations)
+    if written in PROVIDERS and written not in possible:
+        yield problem(_PROVIDER_PATH, "STRATEGY", _describe_overwrite(str(written), " or ".join(possible)))
+
+
+def warn_written_provider(annotations: Object, operator_mode: Dynamo | None) -> Iterator[Problem]:
+    """Warn about a provider that the operator overwrites only if Grove is installed, which is unknown."""
+    written, possible = annotations.get(WORKLOAD_PROVIDER), providers_at_creation(operator_mode, annotations)
+    if written != GROVE and written in possible and GROVE in possible:
+        message = f"if Grove is installed, {_describe_overwrite(str(written), GROVE)}"
+        yield problem(_PROVIDER_PATH, "GROVE_ONLY", message)
+
+
+def _describe_overwrite(written: str, chosen: str) -> str:
+    return (
+        f"the operator writes {chosen} into a new graph, and then refuses every update that says {written}. "
+        f"Write the operator's value, or {_HOW_TO_CHOOSE[written]}"
+    )
 
 
 def warn_grove_only_fields(graph: GraphManifest) -> Iterator[Problem]:
