@@ -1,4 +1,4 @@
-"""A stand-in for the discovery endpoints of a Dynamo frontend, as observed on 1.1.1 and 1.6.1."""
+"""A stand-in for the discovery endpoints of a Dynamo frontend, as observed on 1.1.1, 1.6.1 and 1.8.0."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,11 +17,13 @@ class Frontend:
 
     scope: str
     workers: Sequence[Worker]
-    version: str = "1.6"
+    version: str = "1.8"
 
     def answer(self, path: str) -> tuple[int, Any]:
+        path, _, query = path.partition("?")
         if path == "/health":
-            return 200, {"status": "healthy", "instances": self._instances()}
+            lists_workers = self.version in ("1.1", "1.6") or query == "instances=true"
+            return 200, {"status": "healthy"} | ({"instances": self._instances()} if lists_workers else {})
         used = [worker for worker in self.workers if worker.namespace.startswith(self.scope)]
         reports = {worker.model: _readiness(worker.model, used) for worker in used}
         if path == "/v1/models":

@@ -55,7 +55,7 @@ SCOPE = "serving-chat"
 WHOLE = [Worker(SCOPE, "chat", "prefill"), Worker(SCOPE, "chat", "decode")]
 
 
-@pytest.mark.parametrize("version", ["1.1", "1.6"])
+@pytest.mark.parametrize("version", ["1.1", "1.6", "1.8"])
 @pytest.mark.parametrize(
     ("workers", "models", "lack"),
     [
@@ -83,8 +83,9 @@ def test_each_model_of_the_revision_needs_its_workers(
     )
 
 
-def test_an_incomplete_model_of_unknown_name_is_found_by_its_workers() -> None:
-    frontend = Frontend(SCOPE, [*WHOLE, Worker(f"{SCOPE}-b", "code", "decode")])
+@pytest.mark.parametrize("version", ["1.6", "1.8"])
+def test_an_incomplete_model_of_unknown_name_is_found_by_its_workers(version: str) -> None:
+    frontend = Frontend(SCOPE, [*WHOLE, Worker(f"{SCOPE}-b", "code", "decode")], version)
     assert why_frontend_cannot_serve(frontend.ask) == "it finds workers of a model that it does not serve yet"
 
 

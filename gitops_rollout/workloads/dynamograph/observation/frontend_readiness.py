@@ -7,7 +7,8 @@ A frontend pod becomes Ready before it has discovered its workers, so its HTTP A
   `/v1/models/{model}/ready`.
 - Dynamo 1.1 has no such path, and lists a model that has only prefill workers.
 
-Both versions list the discovered workers at `/health`, including those of other graphs.
+All versions list the discovered workers at `/health`, including those of other graphs. From 1.7 on, they do
+so only on request.
 """
 
 import re
@@ -91,7 +92,7 @@ def _has_unlisted_model(query_pod: PodQuery, expected: ExpectedModels, reports: 
 
 
 def _discovered_instances(query_pod: PodQuery, prefixes: tuple[str, ...]) -> list[Object]:
-    instances = map(mapping, sequence(at(query_pod("/health"), "instances")))
+    instances = map(mapping, sequence(at(query_pod("/health?instances=true"), "instances")))
     return [instance for instance in instances if text(instance.get("namespace")).startswith(prefixes)]
 
 
