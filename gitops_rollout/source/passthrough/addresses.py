@@ -29,7 +29,11 @@ _NO_CALL = re.compile(
 _HOST_FIELD = re.compile(
     r"(?i).*(host|hostname|fqdn|addr|address|server|service|svc|endpoint|url|uri|upstream|backend(Ref)?)(e?s)?"
 )
-_NAME_FIELD = re.compile(r"(?i).*(name|names|nameOverride|account|app|component|instance|job|id|key|model)")
+_NAME_FIELD = re.compile(
+    r"(?i).*(name|names|nameOverride|account|app|component|instance|job|id|key|model"
+    r"|path|pathExpr|dir|directory|folder|file)"
+)
+"""The fields whose whole value names something else, such as an object or a file."""
 _PRECEDING_FIELD = re.compile(r"""([\w.-]++)["']?[:=\s]+["'\[]*$""")
 _PORT = re.compile(r":[\d$]|:\{|\s\d{2,5}(?![\w.])")
 _CLUSTER_DOMAIN = re.compile(r"\.([a-z0-9-]+)(\.svc(\.[\w.-]+)?)?")

@@ -81,6 +81,8 @@ def test_name_with_its_namespace_counts_anywhere(body):
         "spec: {selector: {service: chat-frontend}, serviceAccountName: chat-frontend}",
         "spec: {containers: [{name: chat-frontend, image: 'chat-frontend:1'}]}",
         "spec: {env: [{name: OTEL_SERVICE_NAME, value: chat-frontend}], configMapRef: {name: chat-frontend}}",
+        "spec: {volumeMounts: [{subPath: chat-frontend}, {subPathExpr: chat-frontend}]}",
+        "spec: {workingDir: chat-frontend, path: chat-frontend, args: [--log-file, chat-frontend]}",
         "spec: {backendRef: {kind: Backend, name: chat-frontend}}",
         "spec: {targetRefs: [{kind: Service, name: chat-frontend}]}",
         """spec: {expr: 'up{service="chat-frontend"}'}""",
