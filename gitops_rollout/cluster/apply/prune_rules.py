@@ -14,7 +14,7 @@ makes two more decisions:
 
 from enum import Enum
 
-from gitops_rollout.api.json_values import Object, at
+from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.cluster.apply.inventory import InventoryItem, has_our_field_manager
 from gitops_rollout.cluster.apply.ownership import ANONYMOUS, Claim, owner_of
 from gitops_rollout.workloads.rendering.prune_protection import NEVER_PRUNED_KINDS, is_protected
@@ -24,7 +24,7 @@ class PruneDecision(Enum):
     """The decision about an object whose file was removed from the output branch."""
 
     GONE = "gone"
-    """Nothing to delete: the object is gone, or the object with its name is not the one we applied."""
+    """Nothing to delete: the object is gone, is not the one we applied, or is left to its controller."""
     GOING = "going"
     """Deletion is unfinished, for example because of a finalizer. The next pass checks again."""
     DELETE = "delete"
@@ -59,4 +59,8 @@ def decide_prune(item: InventoryItem, live: Object | None, claim: Claim = ANONYM
         )
     if item.name.kind in NEVER_PRUNED_KINDS:
         return PruneDecision.KEPT
-    return PruneDecision.PROTECTED if is_protected(live) else PruneDecision.DELETE
+    if not is_protected(live):
+        return PruneDecision.DELETE
+    owners = sequence(at(live, "metadata", "ownerReferences"))
+    is_handed_back = item.name.kind == "Service" and any(at(owner, "controller") for owner in owners)
+    return PruneDecision.GONE if is_handed_back else PruneDecision.PROTECTED

@@ -14,7 +14,11 @@ from gitops_rollout.api.documents.published_manifest import read_object
 from gitops_rollout.api.json_values import Json, Object, at, sequence, text, with_at
 from gitops_rollout.output.render.kustomization import render_kustomization
 from gitops_rollout.output.render.root import listed_resources
-from gitops_rollout.workloads.rendering.prune_protection import add_prune_protection, with_annotations
+from gitops_rollout.workloads.rendering.prune_protection import (
+    IGNORED_ONCE_REMOVED,
+    add_prune_protection,
+    with_annotations,
+)
 
 SERVICES = "_services"
 SYNC_CHECK_FILE = "sync-check.yaml"
@@ -73,8 +77,7 @@ class MovePatches:
         self.by_name[name] = {**service_reference("", name), "$patch": "delete"}
 
     def protect(self, name: str, commit: str) -> None:
-        # Argo CD would otherwise keep syncing, and running hooks, for an object that it may not prune.
-        annotations = {MOVING: commit, "argocd.argoproj.io/compare-options": "IgnoreExtraneous"}
+        annotations = {MOVING: commit, **IGNORED_ONCE_REMOVED}
         self.by_name[name] = add_prune_protection(with_annotations(service_reference("", name), annotations))
 
     def add_to(self, kustomization: bytes) -> bytes:

@@ -22,7 +22,10 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.planner.traffic.adopted_selectors import publishable_pool_selector
 from gitops_rollout.planner.traffic.selected_revisions import published_selectors
-from gitops_rollout.workloads.rendering.prune_protection import overwrite_prune_protection
+from gitops_rollout.workloads.rendering.prune_protection import (
+    IGNORED_ONCE_REMOVED,
+    overwrite_prune_protection,
+)
 from gitops_rollout.workloads.revisions.history import History
 from gitops_rollout.workloads.routes.gateway_api.render import render_reference_grants, rule_name_suffix
 from gitops_rollout.workloads.routes.kthena.objects import rules_of
@@ -97,6 +100,8 @@ def _render_addresses(key: WorkloadKey, state: State) -> Iterator[tuple[str, Obj
         metadata: Object = {"name": service.name, "namespace": key.namespace, "labels": owner_labels(key)}
         if service.owner is not None:
             metadata["ownerReferences"] = [service.owner]
+        if service.owned and not state.inherited.keeps_addresses:  # An abort hands it back.
+            metadata["annotations"] = dict(IGNORED_ONCE_REMOVED)
         spec: Object = {"selector": dict(selectors[service.name]), "ports": [*service.ports]}
         yield (
             address_path(service.name),

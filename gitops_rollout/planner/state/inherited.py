@@ -16,6 +16,8 @@ class Inherited:
     """The counts of a Dynamo planner are not recorded."""
     lacks_addresses: bool = False
     """The Service that keeps a renamed graph's address is not recorded."""
+    keeps_addresses: bool = False
+    """The Service that the controller has created is published without the annotation for its hand-back."""
     lacks_service_precautions: bool = False
     """The followed Services are recorded without the precautions for a change of their selectors."""
     lacks_deadlines: bool = False

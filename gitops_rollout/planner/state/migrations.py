@@ -62,6 +62,7 @@ def _list_inherited_rules(number: int) -> Inherited:
         shrinks_early=number < 4,
         lacks_planned_counts=number < 4,
         lacks_addresses=number < 4,
+        keeps_addresses=number < 8,
         lacks_service_precautions=number < 5,
         lacks_deadlines=number < 5,
         keeps_services_in_place=number < 5,

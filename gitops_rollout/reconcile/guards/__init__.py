@@ -22,7 +22,7 @@ protocols in `surroundings`.
   `contender`. `serving_first` keeps freed GPUs from other canaries. `neighbours` withdraws a canary for a
   workload that lacks replicas, which `managed_pods` finds.
 - Services: `service_discovery` finds those that follow a rollout, and `selector_overlap` lets one select both
-  revisions for a while.
+  revisions for a while. `address_hand_back` leaves a graph's Service to its operator again after an abort.
 - Routes: `policy_guard` and `idle_routes` keep requests away until a gateway's policies apply. `targets`
   finds the revisions that a user's own route reaches.
 - Without Git: `outage` judges a rollout from the last known commit, and `live_changes` selects the part of an

@@ -22,6 +22,7 @@ from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.reconcile.guards import selector_overlap
+from gitops_rollout.reconcile.guards.address_hand_back import can_hand_back
 from gitops_rollout.reconcile.guards.stranded_senders import build_finder
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader, GitView, Surroundings
 from gitops_rollout.source.parsed_source import ObjectKey, Source
@@ -56,7 +57,9 @@ def follow_services(
     git = surroundings.git
     finder = _ServiceFinder(inputs.kind.under(state.strategy), inputs.key, planned, git, surroundings.cluster)
     services = tuple(
-        selector_overlap.track_joining(each, before, state, observation, inputs.now) for each in finder.find()
+        selector_overlap.track_joining(each, before, state, observation, inputs.now)
+        for each in finder.find()
+        if not can_hand_back(each, state, inputs.key, published.file.files, surroundings.cluster)
     )
     # An upgrade alone makes no commit, which would rebuild an open gate, unless an address has callers.
     is_upgrade = state.inherited.lacks_service_precautions and state == before and published.is_untouched
@@ -75,8 +78,9 @@ def follow_services(
             replace(inputs, desired=replace(inputs.desired, services=services)).with_holds(*holds)
         )
     planned = selector_overlap.delay_gate(planned, observation, inputs.now)
+    may_change_hands = state.candidate is not None or len(state.graphs) == 1
     reads_cluster = bool(holds) or any(
-        service.owner or (service.owned and state.candidate) for service in services
+        service.owner or (service.owned and may_change_hands) for service in services
     )
     return replace(planned, watches_cluster=True) if reads_cluster and surroundings.cluster else planned
 
@@ -201,7 +205,7 @@ class _ServiceFinder:
         return _Pods(endpoint, labels, {**self.kind.observed.pods(key.name), **own}, serves)
 
     def _list_addresses(self) -> Iterator[FollowedService]:
-        """Yield the Services that the controller has created for the original object. They stay for good."""
+        """Yield the Services that the controller has created for the original object. They outlive it."""
         yield from (service for service in self._recorded.values() if service.is_generated)
         original = self._original
         is_renaming = original is not None and len(self._state.graphs) > 1

@@ -18,6 +18,8 @@ PRUNE_PROTECTION: Mapping[str, str] = {
 }
 APP_DELETION_PROTECTION: Mapping[str, str] = {_ARGO_SYNC_OPTIONS: "Delete=false"}
 """The annotation that keeps an object when its Argo CD Application is deleted."""
+IGNORED_ONCE_REMOVED: Mapping[str, str] = {"argocd.argoproj.io/compare-options": "IgnoreExtraneous"}
+"""Without it, Argo CD keeps syncing, and running hooks, for a removed object that it may not prune."""
 NEVER_PRUNED_KINDS = frozenset(
     {"PersistentVolume", "PersistentVolumeClaim", "Namespace", "CustomResourceDefinition"}
 )

@@ -2,10 +2,12 @@
 
 import pytest
 
-from tests.cluster.support.service_route import commit_objects, commit_policy, new_stage
+from tests import gitrepo
+from tests.cluster.support.service_route import Callers, commit_objects, commit_policy, new_stage
 from tests.reconcile.support.services import GRAPH, graph
 from tests.servers.crds import DYNAMO, install_crds
 from tests.servers.dynamo import MANAGER, DynamoPlayer
+from tests.servers.engine import Engines
 from tests.servers.kthena import MERGE, owner_reference
 
 OURS = "nvidia.com/dynamo-graph-deployment-name"
@@ -69,3 +71,29 @@ def test_host_of_the_operators_ingress_is_named_until_the_user_serves_it(stage):
     assert f"Ingress chat-frontend serves {host}" in warnings()
     create_ingress("public")
     assert host not in warnings()
+
+
+def test_an_abort_hands_the_service_back_with_stables_selector(stage):
+    stage.engines = Engines(stage.server, stage.namespace)
+    callers = Callers(stage, "chat-frontend")
+    stage.players += [callers]
+    for _ in range(60):
+        stage.turn()
+        if "2" in callers.selected:
+            break
+        if stage.gates():
+            stage.merge()
+    assert "2" in callers.selected
+    stage.run_command("abort")
+    stage.until("Aborted")
+    for _ in range(5):
+        stage.turn()
+
+    stage.team.commit({"notes.yaml": "# nothing\n"})
+    assert not stage.once().apply_result.problems
+    assert (callers.selected, stage.gates()) == ({"1": 1}, [])
+    assert not any("address-" in path for path in gitrepo.paths(stage.team.output))
+
+    stage.change("engine:2", "engine:3")
+    stage.until("Stable")
+    assert callers.selected == {"3": 1}

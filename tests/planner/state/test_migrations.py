@@ -30,6 +30,7 @@ LAST_FORMAT_WITH = {
     "shrinks_early": 3,
     "lacks_planned_counts": 3,
     "lacks_addresses": 3,
+    "keeps_addresses": 7,
     "lacks_service_precautions": 4,
     "lacks_deadlines": 4,
     "keeps_services_in_place": 4,

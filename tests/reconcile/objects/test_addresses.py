@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.planner.state.inputs import Command
 from tests.cli.shell import run
 from tests.reconcile.support.selectors import write
 from tests.reconcile.support.services import (
@@ -182,3 +183,51 @@ def test_address_is_listed_again_after_an_edit_of_the_aggregate(world):
     world.edit({path: listed.replace("chat", "other")})
     world.settle()
     assert world.read(path) == listed
+
+
+def abort_with_all_traffic(world, policy=SERVICE_ROUTE):
+    offer(world, policy, {})
+    merge_until(world, "100pct-traffic", "chat-frontend")
+    world.poll(Command.ABORT)
+    world.settle()
+
+
+def has_address(world):
+    return any(value["metadata"]["name"] == "chat-frontend" for value in published(world, "Service"))
+
+
+@pytest.mark.parametrize("policy", [SERVICE_ROUTE, WEIGHTED], ids=["Service", "HTTPRoute"])
+def test_an_aborted_first_rollout_leaves_the_address_to_the_operator_until_the_next(world, policy):
+    abort_with_all_traffic(world, policy)
+    assert has_address(world)
+    merge_all(world)
+    assert (len(published(world, GRAPH)), has_address(world)) == (1, False)
+
+    world.commit({"specs/chat.yaml": graph("engine:3")})
+    assert merge_until(world, "complete", "chat-frontend")[-1] == ("complete", {"3": 1})
+
+
+def test_the_address_stays_published_while_nobody_has_confirmed_the_abort(world):
+    abort_with_all_traffic(world)
+    for _ in range(6):
+        world.later(days=1)
+        world.settle()
+    assert selected(world, "chat-frontend") == {"1": 1}
+
+
+def test_a_rollback_to_the_first_revision_does_not_bring_its_graph_back_beside_the_address(world):
+    offer(world, SERVICE_ROUTE, {})
+    merge_all(world)
+    world.commit({"specs/chat.yaml": graph()})
+    merge_all(world)
+    assert [value["metadata"]["name"] for value in published(world, GRAPH)] != ["chat"]
+    assert selected(world, "chat-frontend") == {"1": 1}
+
+
+@pytest.mark.xfail(
+    strict=True, reason="a rebuilt cluster can get this Service before the operator creates it"
+)
+def test_the_output_never_has_the_first_graph_and_its_address_together(world):
+    offer(world, SERVICE_ROUTE, {})
+    merge_until(world, "50pct-traffic", "chat-frontend")
+    assert not has_address(world)

@@ -45,6 +45,7 @@ from gitops_rollout.preview.simulate.cluster.controller_counts import (
 from gitops_rollout.preview.simulate.cluster.gateway import ROUTE, shares_by_revision
 from gitops_rollout.preview.simulate.cluster.manifests import ARGO_PROTECTION, FLUX_PROTECTION, Manifest
 from gitops_rollout.preview.simulate.snapshots import PublishedCommit
+from gitops_rollout.workloads.dynamograph.observation.pod_labels import COMPONENT_LABEL, GRAPH_LABEL
 from gitops_rollout.workloads.observation.owner_label import HASH_LABEL, OWNER_LABEL
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.routes.gateway_api.lint import lint_route
@@ -109,13 +110,13 @@ def pool_outlives_reference(change: CommitChange) -> str:
 
 
 def protected_objects_stay(change: CommitChange) -> str:
-    """Check that no object is removed while it still has prune protection."""
+    """Check that no object is removed while it still has prune protection, and so is left to nobody."""
     before = {**change.before.capacity, **change.before.traffic}
     after = {**change.after.capacity, **change.after.traffic}
     removed = [
         manifest
         for key, manifest in before.items()
-        if key not in after and manifest.kind != "ControllerRevision"
+        if key not in after and manifest.kind != "ControllerRevision" and not _is_handed_back(manifest, after)
     ]
     protected = [
         manifest
@@ -123,6 +124,14 @@ def protected_objects_stay(change: CommitChange) -> str:
         if manifest.is_protected(ARGO_PROTECTION) or manifest.is_protected(FLUX_PROTECTION)
     ]
     return f"{protected[0].object_name} is removed while it has prune protection" if protected else ""
+
+
+def _is_handed_back(manifest: Manifest, published: Mapping[tuple[str, str], Manifest]) -> bool:
+    """Return whether it is the operator's Service of the only graph, and selects that. It must stay live."""
+    graphs = [name for kind, name in published if kind == "DynamoGraphDeployment"]
+    graph, component = (manifest.selector.get(label) for label in (GRAPH_LABEL, COMPONENT_LABEL))
+    is_operators = manifest.key == ("Service", f"{graph}-{component}".lower().replace(".", "-"))
+    return is_operators and graphs == [graph]
 
 
 def workload_and_route_change_separately(change: CommitChange) -> str:

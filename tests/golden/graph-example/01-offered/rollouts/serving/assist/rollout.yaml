@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 4-296cb5d476
+fence: 4-194b94c6ae
 approved: null
 state:
   format: 8

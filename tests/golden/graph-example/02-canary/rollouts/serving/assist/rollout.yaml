@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 6-06f49416a3
+fence: 6-355beebbb5
 approved:
   attempt: 1
-  base: 4-296cb5d476
+  base: 4-194b94c6ae
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 8-025f45244f
+fence: 8-0539770527
 approved:
   attempt: 1
-  base: 6-06f49416a3
+  base: 6-355beebbb5
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: canary-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 10-abb79ce72f
+fence: 10-761019dc85
 approved:
   attempt: 1
-  base: 8-025f45244f
+  base: 8-0539770527
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half

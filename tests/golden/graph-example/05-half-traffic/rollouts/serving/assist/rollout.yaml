@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 12-96fcb100af
+fence: 12-86ff8b98fb
 approved:
   attempt: 1
-  base: 10-abb79ce72f
+  base: 10-761019dc85
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: half-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 14-ac6ee810c7
+fence: 14-ce774a35ac
 approved:
   attempt: 1
-  base: 12-96fcb100af
+  base: 12-86ff8b98fb
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

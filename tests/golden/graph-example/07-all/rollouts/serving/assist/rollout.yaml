@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 16-b307215a0d
+fence: 16-de98066fc6
 approved:
   attempt: 1
-  base: 14-ac6ee810c7
+  base: 14-ce774a35ac
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 18-08c093052d
+fence: 18-9809b3774e
 approved:
   attempt: 1
-  base: 16-b307215a0d
+  base: 16-de98066fc6
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: all-traffic

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 20-01c57d496b
+fence: 20-f6c566b390
 approved:
   attempt: 1
-  base: 18-08c093052d
+  base: 18-9809b3774e
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

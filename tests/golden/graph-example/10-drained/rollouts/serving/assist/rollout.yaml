@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 22-ac07b6d2ab
+fence: 22-38e2f8a54b
 approved:
   attempt: 1
-  base: 20-01c57d496b
+  base: 20-f6c566b390
   revision: rcd8d612a14
   digest: cd8d612a14d82637b2361796eba0fe520faa47876834d1b3f934b4a97ee5a11c
   step: drained

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 24-3dfc126bb7
+fence: 24-b5634f926d
 approved: null
 state:
   format: 8

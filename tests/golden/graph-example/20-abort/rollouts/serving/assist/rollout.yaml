@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 15-8b5b5a41ef
+fence: 15-681c28141c
 approved: null
 state:
   format: 8

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 17-a347037bb3
+fence: 17-b172c24ebd
 approved:
   attempt: 2
-  base: 15-8b5b5a41ef
+  base: 15-681c28141c
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: stable-traffic

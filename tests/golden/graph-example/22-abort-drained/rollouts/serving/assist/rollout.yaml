@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 19-c7c565b26e
+fence: 19-a5d0bd4c6a
 approved:
   attempt: 2
-  base: 17-a347037bb3
+  base: 17-b172c24ebd
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 21-c334dce2f2
+fence: 21-af796c4eec
 approved:
   attempt: 2
-  base: 19-c7c565b26e
+  base: 19-a5d0bd4c6a
   revision: rc0ba7a97c6
   digest: c0ba7a97c66a431191588fc0b27e5961954fdd66ed0c4b594294d94f9b4ceb9c
   step: drained

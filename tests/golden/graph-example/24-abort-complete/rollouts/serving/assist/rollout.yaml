@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: assist
   namespace: serving
-fence: 23-196db222dc
+fence: 23-731c76fa29
 approved: null
 state:
   format: 8
@@ -128,19 +128,6 @@ state:
       selector:
         nvidia.com/dynamo-component: Frontend
         nvidia.com/dynamo-graph-deployment-name: r3f3b3ddc3e-assist
-    services:
-    - component: Frontend
-      name: assist-frontend
-      owned: true
-      ports:
-      - name: http
-        port: 8000
-        protocol: TCP
-        targetPort: http
-      selectors:
-        rc0ba7a97c6:
-          nvidia.com/dynamo-component: Frontend
-          nvidia.com/dynamo-graph-deployment-name: assist
     stage: alone
     terms:
       backend: Service
@@ -173,7 +160,6 @@ state:
   - ControllerRevision/assist-rcd8d612a14
   - DynamoGraphDeployment/assist
   - HTTPRoute/assist
-  - Service/assist-frontend
   - Service/assist-rc0ba7a97c6
   - Service/assist-rcd8d612a14
   renderer: 1
@@ -211,4 +197,4 @@ state:
       - spec
       - containers
       - image
-seal: 1a84a2286adc313de96ef2015a15255e60a2d515934899be87e775dc167f8d33
+seal: fa4e83461e8f75da78e7900d666715284911b7dd4089c1f26bd6830a940c4ad2

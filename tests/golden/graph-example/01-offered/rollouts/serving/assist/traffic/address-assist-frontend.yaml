@@ -2,8 +2,9 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 11bd4df0a96b72288ffee9460ff20fc73799c4d5c1fd881b95657d4498b7e63d
+    gitops-rollout.io/digest: e48748390855bb5dd5e72c345627a35187a5529193ee66c5c87ccb12cd8f0240
     gitops-rollout.io/seq: "4"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:

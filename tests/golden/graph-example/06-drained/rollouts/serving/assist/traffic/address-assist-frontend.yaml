@@ -2,8 +2,9 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 6c577bc2d88a21c25c901e1b5cdebdfa04702326b04dc6856a055e9d9a219180
+    gitops-rollout.io/digest: b27ac0b0a28b769d7a81eb87f2e8f9919c44943ab77476f78f59d139c5bb1834
     gitops-rollout.io/seq: "12"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:

@@ -2,8 +2,9 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
-    gitops-rollout.io/digest: 9467e565f37a443c9c513b0e9d9d976943cecbf8589968034b23502f3bf7ad19
+    gitops-rollout.io/digest: 632af7672edcec6b70f2d2d0e06bf7984298df9bc3e63ea010d41863dcf6e666
     gitops-rollout.io/seq: "18"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:

@@ -4,7 +4,7 @@ metadata:
   annotations:
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
     gitops-rollout.io/digest: 9467e565f37a443c9c513b0e9d9d976943cecbf8589968034b23502f3bf7ad19
-    gitops-rollout.io/seq: "18"
+    gitops-rollout.io/seq: "24"
     kustomize.toolkit.fluxcd.io/prune: disabled
   labels:
     app.kubernetes.io/managed-by: gitops-rollout

@@ -2,7 +2,6 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
-- address-assist-frontend.yaml
 - httproute.yaml
 - service-rc0ba7a97c6.yaml
 - service-rcd8d612a14.yaml
