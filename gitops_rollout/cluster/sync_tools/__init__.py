@@ -6,7 +6,7 @@ syncing it, `edits` builds the patches that end this, and `messages` describes b
 `adopt --take`. `giving_back` reverses them, and `unretired` finds the owners that Git would start again.
 `self_heal` finds the last sync of a stopped Application. `sync_requests` asks the tools to sync a new commit
 at once. `sync_cluster` reads them in another cluster. `pausing` builds the commands that pause and resume
-one.
+one. `rolling_sync` finds the Applications that wait for a skipped one.
 
 `sync_state` gives the planner the sync's status. `live_variables` substitutes Flux's variables for `adopt`.
 """

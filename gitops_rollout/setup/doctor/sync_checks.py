@@ -12,7 +12,8 @@ from gitops_rollout.cluster.apply.messages import sanitize_cluster_text
 from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.sync_tools.holds import OwnerReviewer
 from gitops_rollout.cluster.sync_tools.messages import describe_owner
-from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_old_owners
+from gitops_rollout.cluster.sync_tools.owners import OldOwner, OwnerState, find_old_owners, is_skipped
+from gitops_rollout.cluster.sync_tools.rolling_sync import describe_wait, list_waiting_members
 from gitops_rollout.cluster.sync_tools.sync_cluster import find_sync_tools
 from gitops_rollout.cluster.sync_tools.sync_requests import find_request_targets, permission_for
 from gitops_rollout.cluster.sync_tools.syncers import (
@@ -49,6 +50,7 @@ def check_sync_tools(
         yield from _check_paused(tools, pipeline, fleet)
     lives = _read_lives(observer, fleet)
     yield from _check_waiting(tools, pipeline.output)
+    yield from check_rolling_syncs(tools)
     yield from _check_variables(tools, pipeline.output, fleet.objects)
     reviewer = OwnerReviewer(pipeline, fleet.source) if fleet.source is not None else None
     rendered = reviewer.list_rendered(tools) if reviewer else set()
@@ -148,6 +150,14 @@ def _check_waiting(tools: SyncTools, output: OutputSettings) -> Iterator[tuple[s
             "load, which delays aborts and other teams' syncs. Set it to false"
         )
         yield "sync: wait", Finding(Answer.UNKNOWN, message)
+
+
+def check_rolling_syncs(tools: SyncTools) -> Iterator[tuple[str, Finding]]:
+    """A hand-over that was harmless can stop other teams' Applications once Argo CD is upgraded."""
+    for name, live in tools.objects.items():
+        if is_skipped(live) and (waiting := list_waiting_members(name, tools)):
+            message = describe_wait(name, waiting)
+            yield f"sync: RollingSync of {sanitize_cluster_text(name.name)}", Finding(Answer.UNKNOWN, message)
 
 
 def _check_variables(

@@ -6,16 +6,16 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cluster.sync_tools.owners import (
     OldOwner,
     OwnerState,
     find_parent,
-    is_skipped,
     unrelated_objects,
 )
+from gitops_rollout.cluster.sync_tools.rolling_sync import describe_wait, list_waiting_members
 from gitops_rollout.cluster.sync_tools.syncers import (
     API_VERSIONS,
     APPLICATION,
@@ -49,7 +49,6 @@ from gitops_rollout.source.retired_owners import (
 from gitops_rollout.source.survey.builds import Builder, Built, is_file_included
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.sync_overlays import title_of
-from gitops_rollout.workloads.observation.pod_labels import PodLabels
 
 
 @dataclass(slots=True)
@@ -437,30 +436,7 @@ def _find_blocked_waiter(owner: OldOwner, tools: SyncTools) -> SyncHold | None:
             "replace `wait` with `healthChecks` for its other objects. Neither restarts a pod"
         )
         return SyncHold(key_of(parent), "wait", remedy)
-    if owner.parent.kind != APPLICATION_SET or at(parent, "spec", "strategy", "type") != "RollingSync":
+    if not (waiting := list_waiting_members(owner.name, tools)):
         return None
-    own_step = _find_step(parent, tools.objects[owner.name])
-    later = [
-        name.name
-        for name, live in tools.objects.items()
-        if name.kind == APPLICATION
-        and find_parent(name, tools) == owner.parent
-        and not is_skipped(live)
-        and 0 < own_step < _find_step(parent, live)
-    ]
-    if not later:
-        return None
-    remedy = (
-        f"its RollingSync would never reach {first_few(later)} once {owner.name.name} is retired. Move "
-        "that to the last step, which restarts no pod. If you hand those over too, accept this"
-    )
+    remedy = f"{describe_wait(owner.name, waiting)}. If you hand those over too, accept this"
     return SyncHold(key_of(parent), "strategy", remedy)
-
-
-def _find_step(application_set: Object, application: Object) -> int:
-    """Return the number of the first step that selects an Application, or 0."""
-    labels = {name: str(value) for name, value in mapping(at(application, "metadata", "labels")).items()}
-    steps = sequence(at(application_set, "spec", "strategy", "rollingSync", "steps"))
-    return next(
-        (number for number, step in enumerate(steps, 1) if PodLabels(labels).may_match(mapping(step))), 0
-    )
