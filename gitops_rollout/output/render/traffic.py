@@ -61,7 +61,8 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
     for pool in routed.known_pools:
         for name, template in picker_files(pool).items():
             protect = keeps_protection and pool in routed.pools and routed.uses_picker_of(pool)
-            objects[f"traffic/{name}"] = (render_picker_object(key, pool, template), protect)
+            published = context.published_files.get(f"traffic/{name}", b"")
+            objects[f"traffic/{name}"] = (render_picker_object(key, pool, template, published), protect)
     objects |= {path: (address, keeps_protection) for path, address in _render_addresses(key, state)}
     if gateway is not None and not gateway.services:
         # At the stage "leaving", the route is about to be removed.

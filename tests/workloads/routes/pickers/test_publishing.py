@@ -3,7 +3,12 @@
 import pytest
 import yaml
 
-from gitops_rollout.workloads.routes.pickers.pool_argument import read_pool_name, with_pool_name
+from gitops_rollout.workloads.routes.pickers import render
+from gitops_rollout.workloads.routes.pickers.pool_argument import (
+    read_lease_name,
+    read_pool_name,
+    with_pool_name,
+)
 from tests.reconcile.support.world import World
 from tests.workloads.routes.pickers.publishing import merge_all, published
 from tests.workloads.routes.pickers.specs import PICKER, SERVING, files
@@ -119,3 +124,28 @@ def test_every_spelling_of_the_pool_argument_is_replaced(written, copied):
     container = yaml.safe_load(written) | env
     assert read_pool_name({"spec": {"template": {"spec": {"containers": [{}, container]}}}}) == "chat"
     assert with_pool_name(container, "new") == yaml.safe_load(copied) | env
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_each_new_copy_has_a_lease_of_its_own(tmp_path, monkeypatch, is_upgraded):
+    def leases():
+        return {
+            read_pool_name(each): read_lease_name(each) for each in published(world, "Deployment").values()
+        }
+
+    world = World(tmp_path)
+    with monkeypatch.context() as earlier_release:
+        if is_upgraded:
+            earlier_release.setattr(render, "with_lease_name", lambda container, _: container)
+        world.commit(
+            files() | {"specs/picker.yaml": PICKER.replace("[--pool", "[--ha-lease-name=all, --pool")}
+        )
+        merge_all(world)
+    (stable,) = leases()
+
+    world.commit({"specs/chat.yaml": SERVING.replace("vllm:1", "vllm:2")})
+    while len(leases()) < 2:
+        world.settle()
+        world.merge()
+    (candidate,) = leases().keys() - {stable}
+    assert leases() == {stable: "all" if is_upgraded else stable, candidate: candidate}
