@@ -339,6 +339,11 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
         "source.plugin": Rule(_HOLDS, _GENERATED.remedy, _UNKNOWN.matters),
         **_rows(_GENERATED, "source.directory.jsonnet sourceHydrator"),
         **_rows(_FILTER, "source.directory.include source.directory.exclude"),
+        "source.directory.disableExtensionFilter": Rule(
+            _HOLDS,
+            "the pipeline reads only files that end in .yaml, .yml or .json. Copy the others under such "
+            "names to a folder that only it reads, and accept this",
+        ),
         **_rows(_PATCHES, f"source.kustomize.patches(patch path options {_TARGET})"),
         "source.kustomize.images": _IMAGES,
         "source.kustomize.namespace": _NAMESPACE,
@@ -364,7 +369,8 @@ FIELDS: Mapping[str, Mapping[str, Rule]] = {
             lambda value, scope: value is False and bool(scope.manifests),
         ),
         "syncPolicy.automated.prune": _NO_PRUNING,
-        **_rows(_IRRELEVANT, "selfHeal allowEmpty", "syncPolicy.automated."),
+        **_rows(_IRRELEVANT, "selfHeal allowEmpty rollbackAware", "syncPolicy.automated."),
+        **_rows(_IRRELEVANT, "syncPolicy.manualDefaults(prune dryRun applyOnly force)"),
         "syncPolicy.managedNamespaceMetadata": Rule(
             _HOLDS,
             "the output's sync does not set it. Commit a Namespace with that metadata, and accept this",
