@@ -27,6 +27,7 @@ from gitops_rollout.workloads.rendering.prune_protection import (
     overwrite_prune_protection,
 )
 from gitops_rollout.workloads.revisions.history import History
+from gitops_rollout.workloads.routes.gateway_api.defaults import with_cookie_defaults
 from gitops_rollout.workloads.routes.gateway_api.render import render_reference_grants, rule_name_suffix
 from gitops_rollout.workloads.routes.kthena.objects import rules_of
 from gitops_rollout.workloads.routes.objects import render_pool, render_route, route_backends
@@ -75,7 +76,7 @@ def render_traffic(context: RenderContext, state: State, history: History, seq: 
             staying = {route.name for route in (routing.wanted_route(state) or gateway).routes}
             for path, route in _route_files(gateway).items():
                 objects[path] = (
-                    _render_route(context, path, route, split),
+                    _with_newer_defaults(context, path, _render_route(context, path, route, split)),
                     protect and route.name in staying,
                 )
         elif ROUTE_PATHS[gateway.route_kind] in context.published_files:
@@ -167,6 +168,15 @@ def _render_route(context: RenderContext, path: str, gateway: Gateway, split: Tr
     if before == rules or (has_short_names and gateway.backend is Backend.SERVICE):
         return {**route, "spec": {**mapping(route["spec"]), "rules": rules}}
     return route
+
+
+def _with_newer_defaults(context: RenderContext, path: str, route: Object) -> Object:
+    """Add the defaults that earlier releases left out, once the rules change anyway."""
+    explicit = with_cookie_defaults(route)
+    if explicit == route:
+        return route
+    before = rules_of(load_single_or_none(context.published_files.get(path, b"")))
+    return route if before == rules_of(route) else explicit
 
 
 def _traffic_split(context: RenderContext, state: State, history: History) -> TrafficSplit | None:

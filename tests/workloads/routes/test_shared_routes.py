@@ -233,7 +233,19 @@ def test_canary_rule_renames_the_cookie_of_gateway_api_1_7(tmp_path):
     )
     start_canary(world, "chat")
     rules = published(world, "HTTPRoute")["chat-rollout"]["spec"]["rules"]
-    assert [entry["sessionPersistence"]["cookie"]["name"] for entry in rules] == ["a-canary", "a"]
+    assert [entry["sessionPersistence"]["cookie"] for entry in rules] == [
+        {"name": name, "lifetimeType": "Session", "path": "/"} for name in ("a-canary", "a")
+    ]
+
+
+def test_a_cookie_without_its_defaults_stays_published_until_the_rules_change(tmp_path, monkeypatch):
+    with monkeypatch.context() as earlier_release:
+        earlier_release.setattr("gitops_rollout.output.render.traffic.with_cookie_defaults", dict)
+        world = attach(tmp_path, route=route(rule("chat", "chat", more="sessionPersistence: {cookie: {}}")))
+    before = world.refs()
+    upgraded = world.replica()
+    upgraded.settle()
+    assert upgraded.refs() == before
 
 
 def test_a_deleted_workload_leaves_the_rules_of_its_neighbour(tmp_path):

@@ -23,6 +23,7 @@ from gitops_rollout.workloads.rendering.prune_protection import add_prune_protec
 from gitops_rollout.workloads.revisions.history import REVISION_LABEL
 from gitops_rollout.workloads.revisions.identity import data_digest
 from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
+from gitops_rollout.workloads.routes.gateway_api.defaults import with_cookie_defaults
 from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.workloads.routes.gateway_api.render import IDLE_PATH, rule_name_suffix
 from gitops_rollout.workloads.routes.kthena.objects import match_labels, rules_of
@@ -171,13 +172,13 @@ def _find_stable_pool(
 
 def _is_same_route(key: WorkloadKey, gateway: Gateway, pool: Pool, live: Object, own: OwnObjects) -> bool:
     """Compare the routes, apart from rule names, and from the weights and canary rules of a rollout."""
-    rendered = render_route(key, gateway, TrafficSplit(pool))
+    rendered = with_cookie_defaults(render_route(key, gateway, TrafficSplit(pool)))
     if _is_unchanged(rendered, live):
         return True
     pools = {(text(other["kind"]), name_of(other)) for other in own.traffic}
     if route_backends(live) - pools != route_backends(rendered) - pools:
         return False
-    with_header = render_route(key, gateway, TrafficSplit(pool, pool, header=True))
+    with_header = with_cookie_defaults(render_route(key, gateway, TrafficSplit(pool, pool, header=True)))
     return any(
         is_equivalent(_without_backends(route), _without_backends(live)) for route in (rendered, with_header)
     )

@@ -4,7 +4,7 @@ Argo CD compares Git with the live object. A default that is left to the API ser
 difference, so rendered routes spell every default out.
 """
 
-from gitops_rollout.api.json_values import Json, Object, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 
 GATEWAY_GROUP = "gateway.networking.k8s.io"
 EXPERIMENTAL_RULE_FIELDS = ("retry", "sessionPersistence")
@@ -46,6 +46,15 @@ def session_with_defaults(session: Object) -> Object:
     if "cookieConfig" in session:
         explicit["cookieConfig"] = {"lifetimeType": "Session", **mapping(session["cookieConfig"])}
     return explicit
+
+
+def with_cookie_defaults(route: Object) -> Object:
+    """Spell out the defaults of `sessionPersistence.cookie`, which replaced `cookieConfig` in 1.7."""
+    for index, rule in enumerate(sequence(at(route, "spec", "rules"))):
+        if isinstance(cookie := at(rule, "sessionPersistence", "cookie"), dict):
+            path = ("spec", "rules", index, "sessionPersistence", "cookie")
+            route = with_at(route, path, {"lifetimeType": "Session", "path": "/", **cookie})
+    return route
 
 
 def filters_with_defaults(filters: Json) -> list[Json]:
