@@ -58,8 +58,11 @@ _SERVER_ERROR_PAUSES = 4
 """A frontend may report server errors for several seconds after it has listed a model."""
 _STREAM_SECONDS = 15
 """How long the client reads a stream that has no token limit."""
-_PREFILL_HEADER = "x-prefiller-host-port"
-"""llm-d's sidecar sends the prompt to this pod first, so the probe also tests prefill and the KV transfer."""
+_PREFILL_HEADERS = ("x-llm-d-prefiller-host-port", "x-prefiller-host-port")
+"""llm-d's sidecar sends the prompt to this pod first, so the probe also tests prefill and the KV transfer.
+
+Older sidecars know only the second name.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,7 +246,7 @@ def _is_out_of_time(call: Call, seconds: float) -> bool:
 
 def _route(target: Target, call: Call, proxy: PodProxy | None, key: str) -> dict[str, Any]:
     """Return the arguments of a request that decide its way to the pod."""
-    headers = {_PREFILL_HEADER: target.prefill} if target.prefill else {}
+    headers = dict.fromkeys(_PREFILL_HEADERS, target.prefill) if target.prefill else {}
     headers |= {"Accept-Encoding": "gzip"} if call.max_events else {}
     path = call.api.value if target.has_v1 else call.api.removeprefix("/v1")
     tls = target.tls

@@ -8,7 +8,7 @@ that may have crashed one worker is not sent to the next.
 
 A worker declines with 503, or with 404 if it is a Dynamo frontend. Its other responses are passed on. The
 client gets 502 if the worker closes the connection without a response, and 503 if no worker is available.
-Clients cannot set the header `x-prefiller-host-port`.
+Clients cannot set the header `x-prefiller-host-port`, under any of its names.
 """
 
 import asyncio
@@ -64,7 +64,7 @@ async def send_error(send: Send, status: HTTPStatus, why: str) -> None:
 PREFILLER = b"x-prefiller-host-port"
 """The header that tells a decode worker which prefill worker to use (llm-d's routing sidecar)."""
 
-_DROPPED_HEADERS = {PREFILLER, b"x-prefiller-url", b"expect"}
+_DROPPED_HEADERS = {PREFILLER, b"x-llm-d-prefiller-host-port", b"x-prefiller-url", b"expect"}
 """Headers that are dropped from client requests. A client must not be able to choose the worker."""
 
 WorkerRevisions = Mapping[str, str]

@@ -58,10 +58,13 @@ async def test_response_is_forwarded_unchanged(stage: RouterHarness, client: Cli
         assert (answer.headers.getall("Set-Cookie"), answer.headers["X-Served"]) == (["a=1", "b=2"], "x")
 
 
-async def test_client_supplied_prefill_header_is_removed(stage: RouterHarness, client: ClientSession) -> None:
+@pytest.mark.parametrize("name", ["x-prefiller-host-port", "x-llm-d-prefiller-host-port"])
+async def test_client_supplied_prefill_header_is_removed(
+    stage: RouterHarness, client: ClientSession, name: str
+) -> None:
     async with routed_engine(stage) as engine:
-        await client.get(stage.requests, headers={"x-prefiller-host-port": "10.0.0.1:8000"})
-    assert "x-prefiller-host-port" not in engine.heard[0].headers
+        await client.get(stage.requests, headers={name: "10.0.0.1:8000"})
+    assert name not in engine.heard[0].headers
 
 
 async def test_proxy_follows_no_redirects_and_keeps_no_cookies(
