@@ -145,7 +145,6 @@ def test_an_ambiguous_instant_is_refused(written, message):
         ("v1.1.0", Kthena.V1_1),
         ("0.4", Kthena.V0_4),
         ("V0.4.2", Kthena.V0_4),
-        ("Main", Kthena.V1_1),
     ],
 )
 def test_a_kthena_release_counts_as_its_minor_version(written, version):

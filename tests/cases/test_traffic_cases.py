@@ -21,7 +21,7 @@ from gitops_rollout.workloads.routes.gateway_api.render import (
 from gitops_rollout.workloads.routes.pools import build_pool
 from tests.planner.support.routed import ALL_GATES, ROUTE, attached, mid_rollout
 from tests.planner.support.routed import GATEWAY as TERMS
-from tests.planner.support.stage import Stage, groups, steps
+from tests.planner.support.stage import OneStepStage, Stage, groups, steps
 from tests.workloads.modelserving.manifests import case_manifest, pod, serving
 from tests.workloads.routes.route_specs import (
     EDGE,
@@ -59,15 +59,15 @@ def backends(rule: Object) -> list[tuple[Json, Json]]:
     return [(at(ref, "name"), at(ref, "weight")) for ref in sequence(rule.get("backendRefs"))]
 
 
-@pytest.mark.parametrize("name", ["ms-above", "ms-equal"])
-def test_42_1_a_partition_at_or_above_the_replicas_opens_no_gate(name: str) -> None:
-    stage = Stage(as_chat(case_manifest("42", name), "engine:a"), steps(1, "100%")).settle()
+@pytest.mark.parametrize(("name", "stage_type"), [("ms-above", OneStepStage), ("ms-equal", Stage)])
+def test_42_1_a_partition_at_or_above_the_replicas_opens_no_gate(name, stage_type):
+    stage = stage_type(as_chat(case_manifest("42", name), "engine:a"), steps(1, "100%")).settle()
     stage.source(as_chat(case_manifest("42", name))).settle()
     assert (stage.gate, stage.image) == (None, "engine:a")
 
 
 def test_42_2_after_scaling_only_ordinals_above_the_partition_roll_out() -> None:
-    stage = Stage(as_chat(case_manifest("42", "ms-above"), "engine:a"), steps(1, "100%")).settle()
+    stage = Stage(as_chat(case_manifest("42", "ms-above"), "engine:a", replicas=5), steps(1, "100%")).settle()
     stage.source(as_chat(case_manifest("42", "ms-above"), replicas=7)).settle()
     assert (stage.partition, stage.image) == (5, "engine:a")
     stage.through("1", "100pct")

@@ -108,7 +108,7 @@ class Team:
             "--cache",
             cache,
             "--kthena",
-            "main",
+            "v1.1",
         )
 
     def __call__(self, *arguments: object) -> CommandResult:

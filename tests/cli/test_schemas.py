@@ -156,7 +156,7 @@ def test_setting_relaxes_an_immutable_field(tmp_path):
     gang = "  template:\n    gangPolicy: {minRoleReplicas: {decode: 1}}\n"
     team.commit({"chat.yaml": serving().replace("  template:\n", gang)})
     team.settle()
-    team.commit({"chat.yaml": serving(image="engine:2")})
+    team.commit({"chat.yaml": serving(image="engine:2").replace("  template:\n", gang.replace("1", "0"))})
     assert "IMMUTABLE:spec.template.gangPolicy" in team("once").err
     team.configure("relaxedRules: ['IMMUTABLE:spec.template.gangPolicy', ROLE_SET]")
     ran = team("once")

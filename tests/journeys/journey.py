@@ -41,7 +41,7 @@ class Journey:
     def __init__(self, case, server, folder, exporter):
         self.warnings = set()
         self.case, self.server, self.exporter = case, server, exporter
-        settings = {"kthena": "v1.0" if case.strategy == "all-groups" else "main"}
+        settings = {"kthena": "v1.0" if case.strategy == "all-groups" else "v1.1"}
         if exporter:
             settings["metrics"] = {"url": exporter.url}
         install_crds(server, DYNAMO)

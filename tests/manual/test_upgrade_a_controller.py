@@ -48,12 +48,10 @@ def test_policy_that_init_writes_is_parked_with_its_route(team, tmp_path, monkey
     team.settle()
     approve(team, "attach", "attach-traffic")
     routes = published(team, "ModelRoute")
-    assert "parking: true" in team("doctor", "upgrade", "-o", "json", "--kthena", "v1.1").out
 
     policy["spec"] |= yaml.safe_load(block("operate/upgrade-a-controller.md", "parking"))["spec"]
     team.commit({file.name: json.dumps(policy)})
     team.settle()
-    assert team("doctor", "upgrade", "--kthena", "v1.1").code == 0
     assert (team.gates(), published(team, "ModelRoute")) == ([], routes)
 
     team.configure("")

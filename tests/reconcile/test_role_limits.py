@@ -83,7 +83,7 @@ def test_where_it_is_the_default_the_limit_is_published_with_the_next_offer(worl
     assert published_limit(world) == 1
 
 
-@pytest.mark.parametrize(("version", "verdict"), [("v1.0", "CONTROL_ONLY"), ("main", "NO_CHANGE")])
+@pytest.mark.parametrize(("version", "verdict"), [("v1.0", "CONTROL_ONLY"), ("v1.1", "NO_CHANGE")])
 def test_diff_uses_the_default_of_the_version(tmp_path, version, verdict):
     old, new = tmp_path / "old.yaml", tmp_path / "new.yaml"
     old.write_text(spec(1))

@@ -17,7 +17,3 @@ spec:
   gateway:
     canaryHeader: {name: x-chat-canary, value: "true"}
     backend: Service
-  adopt:
-    # The label of the pods that run today:
-    # kubectl get pods -l modelserving.volcano.sh/name=chat -L modelserving.volcano.sh/revision
-    revisionLabel: {key: modelserving.volcano.sh/revision, value: 6d8f9b7c5}

@@ -53,6 +53,7 @@ def simulate_rollout(
             dynamo=pipeline.dynamo,
             extra_crd_fields=pipeline.known_fields,
             upstream=UpstreamSettings(pipeline.relaxed_rules, dynamo_version=pipeline.dynamo_version),
+            lacks_cluster=pipeline.cluster is None,
         )
         run = run_simulation(source, NO_FAULTS)
     except NotPlayable, BadSettings:

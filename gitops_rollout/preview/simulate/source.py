@@ -100,6 +100,8 @@ class SimulatedSource:
     """Whether the manifests' ConfigMaps are part of their revisions. BEFORE then runs on copies already."""
     upstream: UpstreamSettings = field(default_factory=UpstreamSettings)
     limits: Limits = field(default_factory=Limits)
+    lacks_cluster: bool = False
+    """Whether the pipeline is known to observe no cluster."""
     warnings: tuple[Problem, ...] = field(init=False, default=())
     """The warning that the simulation leaves the workload's ConfigMaps out, if it does."""
     key: WorkloadKey = field(init=False)

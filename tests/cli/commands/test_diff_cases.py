@@ -51,10 +51,9 @@ WARNING_CASES = [
     ("24", "before", "after", ["INACTIVE"]),
     ("27", "before", "after-topology", ["NOT_APPLIED_TO_RUNNING_PODS"]),
     ("40", "before", "after", ["PARTITION_RAISED", "PAUSED_BY_PARTITION"]),
-    ("42", "ms-above", "ms-above", ["PAUSED_BY_PARTITION"]),
     ("42", "ms-equal", "ms-equal", ["PAUSED_BY_PARTITION"]),
     ("42", "ms-zero", "ms-zero", []),
-    ("47", "before", "after", ["COUNT_DEFERRED", "NO_NEW_GROUPS"]),
+    ("47", "before", "after", ["COUNT_DEFERRED", "NO_ENTRY_ADDRESS"]),
 ]
 
 POD = "spec.template.roles[0].entryTemplate"
@@ -96,7 +95,8 @@ REFUSAL_CASES = [
 
 def diff(number: str, old: str, new: str, *options: str) -> CommandResult:
     folder = case(next(iter(SHARED.glob(f"cases/{number}-*"))).name if SHARED.exists() else number)
-    return run("diff", folder / f"{old}.yaml", folder / f"{new}.yaml", "--kthena", "v1.1", *options)
+    version = "v1.0" if number in ("25", "28") else "v1.1"  # v1.1 refuses other plugins and role names
+    return run("diff", folder / f"{old}.yaml", folder / f"{new}.yaml", "--kthena", version, *options)
 
 
 def only_workload(result: CommandResult) -> Any:

@@ -33,7 +33,7 @@ def test_adopt_reports_an_identical_workload_as_unchanged(team: ApplyingPipeline
     ran = team("adopt")
     assert (ran.code, ran.out.splitlines()[-1].startswith("No running object")) == (0, True)
     (row,) = team("adopt", "-o", "json").json["workloads"]
-    assert (row["CLUSTER"], row["CONTROLLER"], row["REPLICAS BY"]) == ("unchanged", "main", "kubectl")
+    assert (row["CLUSTER"], row["CONTROLLER"], row["REPLICAS BY"]) == ("unchanged", "v1.1", "kubectl")
     assert team.numbers() == before
 
 

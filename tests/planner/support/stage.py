@@ -329,3 +329,9 @@ def rolling(*gates: str, replicas: int = 4, floor: Json = None, policy: Policy |
     """Return a workload that is rolling from engine:a to engine:b, with these gates merged."""
     stage = idle_workload(replicas, floor, policy)
     return stage.source(groups("engine:b", replicas, floor)).settle().through(*gates)
+
+
+class OneStepStage(Stage):
+    """A workload on Kthena v1.0, which has no steps, but lets plugins and role names change."""
+
+    kind: ClassVar[Kind] = ModelServingKind(CONTROLLERS[Kthena.V1_0], version_assumed=False)

@@ -8,6 +8,7 @@ import pytest
 from prometheus_client.exposition import choose_encoder
 from prometheus_client.parser import text_string_to_metric_families
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.errors import RemoteUnavailable
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.service.http.server import serve_http
@@ -69,8 +70,9 @@ def scrapes(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Scrape]:
         by_moment["away"] = scrape()
         poll(Command.ABORT)
         poll()
+        world.configure(kthena=Kthena.V1_0)
         for args in ("", "[]", "[]", ""):
-            # The same revision, spelled differently: Kthena hashes an empty list unlike a missing one.
+            # The same revision, spelled differently: v1.0 hashes an empty list unlike a missing one.
             world.commit({"specs/chat.yaml": first_revision_spec(args)})
             poll()
         return {**by_moment, "aborted": scrape()}

@@ -44,7 +44,9 @@ def rolling(**config: Json) -> Object:
 
 
 KIND: Kind = ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False)
-_checker = KindChecker(ModelServingKind(CONTROLLERS[Kthena.V1_1], version_assumed=False))
+V1_0 = KindChecker(ModelServingKind(CONTROLLERS[Kthena.V1_0], version_assumed=False))
+"""It lets plugins and role names change, and accepts a partition above the replicas."""
+_checker = KindChecker(KIND)
 checked, accepted, refused, warned = _checker.checked, _checker.accepted, _checker.refused, _checker.warned
 
 
@@ -61,9 +63,9 @@ def case_manifest(number: str, name: str) -> Object:
     return read_manifest(path)
 
 
-def case_impact(number: str, old: str, new: str) -> Impact:
+def case_impact(number: str, old: str, new: str, checker: KindChecker = _checker) -> Impact:
     """Return the impact of the update between two files of a case."""
-    return _checker.update(case_manifest(number, old), case_manifest(number, new))
+    return checker.update(case_manifest(number, old), case_manifest(number, new))
 
 
 def warning_codes(impact: Impact) -> set[str]:

@@ -78,7 +78,10 @@ _PLUGIN = _fields(
         roles=st.just(["prefill"]), target=st.sampled_from(("", "All", "Entry", "Worker"))
     ),
 )
-_AMOUNT_OF_GROUPS = st.integers(0, 6) | st.sampled_from(("0%", "25%", "50%", "100%"))
+
+
+def _partitions(owner: Object) -> st.SearchStrategy:
+    return st.integers(0, owner.get("replicas", 1)) | st.sampled_from(("0%", "25%", "50%", "100%"))
 
 
 @st.composite
@@ -89,7 +92,11 @@ def servings(draw: st.DrawFn) -> Object:
     template: Object = {"roles": [*written]}
     spec: Object = {
         "template": template,
-        **draw(_optional_fields(replicas=st.integers(0, 5), plugins=st.lists(_PLUGIN))),
+        **draw(
+            _optional_fields(
+                replicas=st.integers(0, 5), plugins=st.lists(_PLUGIN, unique_by=lambda plugin: plugin["name"])
+            )
+        ),
     }
     if draw(st.booleans()):
         template["networkTopology"] = {"groupPolicy": {"highestTierAllowed": 1}}
@@ -98,9 +105,9 @@ def servings(draw: st.DrawFn) -> Object:
     if draw(st.booleans()):
         spec["rolloutStrategy"] = {"type": "RoleRollingUpdate"}
         for role in written:
-            role.update(draw(_optional_fields(partition=_AMOUNT_OF_GROUPS)))
+            role.update(draw(_optional_fields(partition=_partitions(role))))
     elif draw(st.booleans()):
-        config = draw(_optional_fields(partition=_AMOUNT_OF_GROUPS, maxSurge=st.sampled_from((0, 1, "50%"))))
+        config = draw(_optional_fields(partition=_partitions(spec), maxSurge=st.sampled_from((0, 1, "50%"))))
         spec["rolloutStrategy"] = {"rollingUpdateConfiguration": config}
     return {
         "apiVersion": API,

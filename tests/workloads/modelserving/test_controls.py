@@ -68,7 +68,7 @@ PAIR = (role("prefill", replicas=2), role("decode", replicas=4, partition="50%")
     ("written", "counts", "floors"),
     [
         (controls(rolloutStrategy=rolling(partition=3)), {WHOLE: 4}, {WHOLE: 3}),
-        (controls(rolloutStrategy=rolling(partition=9)), {WHOLE: 4}, {WHOLE: 9}),
+        (controls(rolloutStrategy=rolling(partition=4)), {WHOLE: 4}, {WHOLE: 4}),
         (controls(rolloutStrategy=rolling(partition="26%")), {WHOLE: 4}, {WHOLE: 2}),
         (controls(replicas=None), {WHOLE: 1}, {WHOLE: 0}),
         (controls(*PAIR, rolloutStrategy=BY_ROLE), {"prefill": 2, "decode": 4}, {"prefill": 0, "decode": 2}),
@@ -149,7 +149,7 @@ def test_labels_of_one_role_stay_in_that_role() -> None:
         (
             controls(role(replicas=4, maxUnavailable=2), rolloutStrategy=BY_ROLE),
             controls(role(replicas=6), replicas=5),
-            controls(role(replicas=6, maxUnavailable=2), replicas=5, rolloutStrategy=BY_ROLE),
+            controls(role(replicas=6, maxUnavailable=2), rolloutStrategy=BY_ROLE),
         ),
     ],
 )

@@ -2,14 +2,13 @@
 
 import pytest
 
-from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.impact import ComponentImpact, FieldChange, Impact, Verdict
 from gitops_rollout.api.json_values import Json, Object
-from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
-from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING, ModelServingKind
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
 from gitops_rollout.workloads.values import count_pod_gpus
 from tests.workloads.modelserving.manifests import (
     BY_ROLE,
+    V1_0,
     accepted,
     changed_paths,
     pod,
@@ -60,7 +59,7 @@ PREFILL = role("prefill", replicas=2)
             ],
         ),
         (
-            {"rolloutStrategy": rolling(partition=9)},
+            {"rolloutStrategy": rolling(partition=4)},
             [
                 ComponentImpact("prefill", RESTART, 0, 0, "entry"),
                 ComponentImpact("decode", RESTART, 0, 0, "entry and worker"),
@@ -116,14 +115,9 @@ def test_annotation_key_with_a_slash_is_bracketed_in_the_path() -> None:
     )
 
 
-@pytest.mark.parametrize(("controller", "warns"), [("proposal", False), ("main", True), ("v1.0", True)])
-def test_plugin_change_warns_if_kthena_recreates_old_groups_with_new_plugins(
-    controller: str, warns: bool
-) -> None:
-    kind = ModelServingKind(CONTROLLERS[Kthena(controller)])
-    impact = kind.impact(accepted(serving()), accepted(serving(plugins=[{"name": "labels"}])))
-    assert impact.verdict is RESTART
-    assert ("PLUGINS_OF_TODAY" in warning_codes(impact)) is warns
+def test_plugin_change_warns_that_v1_0_recreates_old_groups_with_new_plugins() -> None:
+    impact = V1_0.update(serving(), serving(plugins=[{"name": "labels"}]))
+    assert (impact.verdict, "PLUGINS_OF_TODAY" in warning_codes(impact)) == (RESTART, True)
 
 
 def test_reordered_plugins_are_noted_as_order_only() -> None:
@@ -136,14 +130,14 @@ def test_reordered_plugins_are_noted_as_order_only() -> None:
 
 def test_plugin_that_applies_to_no_pod_is_inactive() -> None:
     written: list[Json] = [{"name": "lws-standard-labels", "scope": {"target": "Worker"}}]
-    impact = update(serving(), serving(plugins=written))
+    impact = V1_0.update(serving(), serving(plugins=written))
     assert impact.verdict is Verdict.NO_CHANGE
     assert warning_codes(impact) == {"INACTIVE"}
 
 
-@pytest.mark.parametrize(("before", "after", "raised"), [(1, 3, True), (3, 1, False), (4, 6, False)])
+@pytest.mark.parametrize(("before", "after", "raised"), [(1, 3, True), (3, 1, False), (4, "100%", False)])
 def test_raised_partition_warns_only_if_it_passes_running_ordinals(
-    before: int, after: int, raised: bool
+    before: int, after: int | str, raised: bool
 ) -> None:
     old, new = (serving(rolloutStrategy=rolling(partition=partition)) for partition in (before, after))
     impact = update(old, new)

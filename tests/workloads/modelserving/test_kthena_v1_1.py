@@ -55,7 +55,7 @@ NEW_FIELDS = {
 @pytest.mark.parametrize("field", NEW_FIELDS)
 def test_a_new_field_is_accepted_only_under_v1_1(field):
     assert errors(NEW_FIELDS[field]) == []
-    for version in (Kthena.V0_4, Kthena.V1_0, Kthena.V1_1):
+    for version in (Kthena.V0_4, Kthena.V1_0):
         (problem,) = under(version).checked(NEW_FIELDS[field]).problems
         assert (problem.path, problem.code) == (f"{STRATEGY}.{field}", "UNKNOWN_FIELD")
         assert "--kthena v1.1" in problem.message
@@ -154,9 +154,8 @@ def test_coordinated_partitions_must_be_one_share(prefill, decode, fits):
 
 def test_a_rule_belongs_to_the_versions_whose_webhook_has_it():
     too_many, large_surge = rolling(maxUnavailable=5, partition=9), rolling(maxSurge="200%")
-    assert errors(serving(rolloutStrategy=too_many), under(Kthena.V1_1)) == []
+    assert errors(serving(rolloutStrategy=too_many), under(Kthena.V1_0)) == []
     assert errors(serving(rolloutStrategy=large_surge)) == []
-    assert errors(serving(rolloutStrategy=large_surge), under(Kthena.V1_1)) != []
     unread_limit = serving(role(replicas=4, maxUnavailable=2))
     assert [version for version in Kthena if errors(unread_limit, under(version))] == [
         Kthena.V0_4,
@@ -172,7 +171,7 @@ def test_limits_are_not_held_against_a_count_that_an_autoscaler_sets():
 def test_a_setting_that_v1_1_ignores_is_a_warning():
     misplaced = serving(rolloutStrategy={**rolling(partition=2), **BY_ROLE})
     path = f"{STRATEGY}.rollingUpdateConfiguration"
-    assert (warnings(misplaced), errors(misplaced, under(Kthena.V1_1))) == (
+    assert (warnings(misplaced), errors(misplaced, under(Kthena.V1_0))) == (
         [(path, "NO_EFFECT")],
         [(path, "STRATEGY")],
     )

@@ -12,7 +12,7 @@ from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING, ModelServingKind
 from gitops_rollout.workloads.revisions.record import NO_INJECTION
 from tests.planner.support.routed import routed_policy
-from tests.workloads.modelserving.manifests import BY_ROLE, accepted, role, rolling, serving
+from tests.workloads.modelserving.manifests import BY_ROLE, V1_0, accepted, role, rolling, serving
 
 PARALLEL = MODEL_SERVING.under(Strategy.PARALLEL)
 ACCEPTED = Policy(strategy=Strategy.PARALLEL, renames=True)
@@ -80,7 +80,7 @@ def test_no_partition_is_published() -> None:
 def test_a_revision_may_have_another_scheduler_and_other_roles() -> None:
     old = accepted(serving(rolloutStrategy=BY_ROLE))
     new = accepted(serving(role("prefill"), rolloutStrategy=BY_ROLE, schedulerName="default-scheduler"))
-    assert [problem.code for problem in MODEL_SERVING.check_update(old.text, old.controls, new)] == [
+    assert [problem.code for problem in V1_0.kind.check_update(old.text, old.controls, new)] == [
         "IMMUTABLE",
         "ROLE_SET",
     ]

@@ -16,6 +16,7 @@ from gitops_rollout.workloads.modelserving.revision.canonical_form import source
 from tests.shared import case
 from tests.workloads.modelserving.manifests import (
     KIND,
+    V1_0,
     accepted,
     case_impact,
     case_manifest,
@@ -86,7 +87,8 @@ UPDATES = [
 def test_an_update_gets_its_verdict_and_names_what_changed(
     number: str, old: str, new: str, verdict: Verdict, changed: list[str]
 ) -> None:
-    impact = case_impact(number, old, new)
+    # v1.1 refuses other plugins and role names.
+    impact = case_impact(number, old, new, V1_0) if number in ("25", "28") else case_impact(number, old, new)
     assert impact.verdict is verdict
     assert changed_paths(impact) == changed
 
@@ -102,7 +104,7 @@ def test_an_update_gets_its_verdict_and_names_what_changed(
 def test_25_a_plugin_restarts_the_roles_that_it_reaches(
     old: str, new: str, restarts: list[tuple[str, int]]
 ) -> None:
-    impact = case_impact("25", old, new)
+    impact = case_impact("25", old, new, V1_0)
     moved = [effect for effect in impact.components if effect.verdict is not Verdict.NO_CHANGE]
     assert [(component.name, component.pods) for component in moved] == restarts
 
@@ -110,7 +112,7 @@ def test_25_a_plugin_restarts_the_roles_that_it_reaches(
 def test_25_a_plugin_restarts_whole_groups_where_groups_roll() -> None:
     old, new = (case_manifest("25", name) for name in ("before", "after-config"))
     strategy: Object = {"type": "ServingGroupRollingUpdate"}
-    impact = KIND.impact(*(accepted(_with(value, rolloutStrategy=strategy)) for value in (old, new)))
+    impact = V1_0.update(*(_with(value, rolloutStrategy=strategy) for value in (old, new)))
     assert [(effect.name, effect.pods) for effect in impact.components] == [("prefill", 3), ("decode", 6)]
 
 
@@ -190,13 +192,13 @@ def test_40_raised_partition_warns_and_explains_how_to_roll_back() -> None:
 
 def test_42_new_ordinals_below_the_partition_start_on_stable() -> None:
     old = case_manifest("42", "ms-above")
-    (only,) = KIND.impact(accepted(old), accepted(_with(old, replicas=7))).changes
+    (only,) = V1_0.update(old, _with(old, replicas=7)).changes
     assert only.note == "ordinals 3-4 on the stable revision, ordinals 5-6 on the newest"
 
 
 @pytest.mark.parametrize(("name", "warned"), [("ms-zero", False), ("ms-equal", True), ("ms-above", True)])
 def test_42_partition_at_or_above_replicas_warns_of_a_pause(name: str, warned: bool) -> None:
-    spec = accepted(case_manifest("42", name))
+    spec = V1_0.accepted(case_manifest("42", name))
     assert ("PAUSED_BY_PARTITION" in {warning.code for warning in spec.warnings}) is warned
 
 

@@ -44,7 +44,6 @@ SAME: list[tuple[Object, Object]] = [
     (serving(), serving(role(replicas=3))),
     (serving(), serving(role(partition=1), rolloutStrategy=BY_ROLE)),
     (serving(), serving(recoveryPolicy="None", revisionHistoryLimit=2)),
-    (serving(), serving(role(entry=pod(env=[{"name": "ENTRY_ADDRESS", "value": "x"}])))),
     (serving(), serving(role(entry={"spec": {**mapping(pod()["spec"]), "schedulerName": "x"}}))),
     (serving(), serving(role(workerTemplate=pod("other:1")))),
     (plugins(labels(target="All")), plugins(labels())),

@@ -13,6 +13,7 @@ from gitops_rollout.workloads.registry import kind_named, kind_of
 from tests.shared import shared
 from tests.workloads.modelserving.manifests import (
     BY_ROLE,
+    V1_0,
     accepted,
     case_manifest,
     checked,
@@ -58,7 +59,6 @@ CASES = [
     ("43", "bad-fraction", f"{ROLLING}.partition", "INT_OR_PERCENT"),
     ("43", "bad-negative", f"{ROLLING}.partition", "INT_OR_PERCENT"),
     ("43", "bad-maxunavailable", f"{ROLLING}.maxUnavailable", "RANGE"),
-    ("43", "bad-role-strategy", ROLLING, "STRATEGY"),
 ]
 
 
@@ -67,7 +67,7 @@ def test_public_cases_are_refused_at_their_path(number: str, name: str, path: st
     assert refused(case_manifest(number, name)) == [(path, code)]
 
 
-PARTITION, SURGE = f"{ROLLING}.partition", f"{ROLLING}.maxSurge"
+PARTITION = f"{ROLLING}.partition"
 WORKERS = f"{ROLE}.workerTemplate"
 
 REFUSALS: list[tuple[Object, str, str]] = [
@@ -99,11 +99,8 @@ REFUSALS: list[tuple[Object, str, str]] = [
     (serving(rolloutStrategy=rolling(partition="-1")), PARTITION, "INT_OR_PERCENT"),
     (serving(rolloutStrategy=rolling(partition="٥%")), PARTITION, "INT_OR_PERCENT"),
     (serving(rolloutStrategy=rolling(partition=True)), PARTITION, "TYPE"),
-    (serving(rolloutStrategy=rolling(maxSurge="101%")), SURGE, "INT_OR_PERCENT"),
     (serving(rolloutStrategy=rolling(maxUnavailable=0)), f"{ROLLING}.maxUnavailable", "RANGE"),
-    (serving(role(partition=1)), f"{ROLE}.partition", "STRATEGY"),
-    (serving(role(maxSurge=1)), f"{ROLE}.maxSurge", "STRATEGY"),
-    (serving(role(maxUnavailable=2)), f"{ROLE}.maxUnavailable", "RANGE"),
+    (serving(role(maxUnavailable=2), rolloutStrategy=BY_ROLE), f"{ROLE}.maxUnavailable", "RANGE"),
     (serving(role(maxUnavailable="40%"), rolloutStrategy=BY_ROLE), f"{ROLE}.maxUnavailable", "RANGE"),
     (
         serving(rolloutStrategy=BY_ROLE, recoveryPolicy="ServingGroupRecreate"),
@@ -160,7 +157,16 @@ def test_spec_valid_for_kthena_is_accepted(value: Object) -> None:
 
 @pytest.mark.parametrize(("number", "name"), [("31", "fits"), ("42", "ms-zero"), ("42", "ms-above")])
 def test_public_cases_that_only_look_wrong_are_accepted(number: str, name: str) -> None:
-    assert accepted(case_manifest(number, name))
+    assert V1_0.accepted(case_manifest(number, name))
+
+
+def test_v1_0_refuses_the_limits_of_groups_where_roles_roll():
+    assert V1_0.refused(case_manifest("43", "bad-role-strategy")) == [(ROLLING, "STRATEGY")]
+
+
+@pytest.mark.parametrize("field", ["partition", "maxSurge"])
+def test_a_limit_of_a_role_has_no_effect_where_groups_roll(field):
+    assert (f"{ROLE}.{field}", "NO_EFFECT") in warned(serving(role(**{field: 1})))
 
 
 WARNINGS: list[tuple[Object, list[tuple[str, str]]]] = [

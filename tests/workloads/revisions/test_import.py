@@ -5,7 +5,7 @@ import pytest
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.planner.state.inputs import Command, CommandKind, PublishedState
-from tests.planner.support.stage import Stage, groups, role_of, rolling
+from tests.planner.support.stage import OneStepStage, Stage, groups, role_of, rolling
 from tests.workloads.revisions.support.histories import (
     HISTORY_UNKNOWN,
     A,
@@ -34,7 +34,7 @@ def with_plugin(image: str = A, replicas: int = 1) -> Object:
 
 
 def published(wanted: Object) -> Stage:
-    return Stage(wanted).settle()
+    return OneStepStage(wanted).settle()
 
 
 def imported(*objects: Json, wanted: Object | None = None) -> Stage:
@@ -106,7 +106,7 @@ def test_plugin_edit_after_an_import_starts_a_rollout(again: bool) -> None:
     stage = imported()
     if again:
         stage.run_command(import_command(legacy_revision()))
-    assert open_step(stage.source(with_plugin(replicas=2)).settle()) == "1"
+    assert open_step(stage.source(with_plugin(replicas=2)).settle()) == "all"
     assert stage.state.stable == stage.state.baselines[0].revision
 
 
@@ -125,7 +125,7 @@ def test_the_same_import_again_writes_nothing() -> None:
 
 
 def test_the_same_import_again_writes_nothing_after_the_plugins_have_changed() -> None:
-    stage = imported().source(with_plugin(replicas=2)).settle().through("1", "50pct", "100pct", "complete")
+    stage = imported().source(with_plugin(replicas=2)).settle().through("all", "complete")
     before = len(stage.line.versions)
     stage.run_command(import_command(legacy_revision()))
     assert len(stage.line.versions) == before
@@ -211,9 +211,7 @@ def test_object_without_a_namespace_is_imported() -> None:
 
 def test_rollback_can_target_a_baseline() -> None:
     stage = imported(legacy_revision({"data": [legacy_role(OLD)]}))
-    stage.run_command(Command(CommandKind.ROLLBACK, revision=stage.revision(OLD))).through(
-        "1", "50pct", "100pct", "complete"
-    )
+    stage.run_command(Command(CommandKind.ROLLBACK, revision=stage.revision(OLD))).through("all", "complete")
     assert (stage.image, at(stage.published, "spec", "plugins")) == (
         OLD,
         at(with_plugin(), "spec", "plugins"),
@@ -236,7 +234,7 @@ def test_lost_baseline_blocks_and_cannot_be_imported_again() -> None:
     assert stage.refusal(import_command(legacy_revision({"data": [legacy_role(OLD)]})))
     assert (stage.line.files, stage.gate) == (before, None)
     stage.line.commit({path: raw})
-    assert open_step(stage.settle()) == "1"
+    assert open_step(stage.settle()) == "all"
 
 
 def test_import_does_not_disturb_a_running_rollout() -> None:

@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.api.json_values import Object, at, mapping, sequence
 from gitops_rollout.output.published_state import catch_up_with_cluster
 from gitops_rollout.planner.state.inputs import Command, CommandKind
-from tests.planner.support.stage import OBJECT, Stage, groups, role_of, roles, rolling
+from tests.planner.support.stage import OBJECT, OneStepStage, Stage, groups, role_of, roles, rolling
 from tests.workloads.revisions.support.histories import (
     HISTORY_UNKNOWN,
     A,
@@ -125,7 +125,9 @@ def two_roles(image: str, decode: int, router: int) -> Object:
 
 
 def test_a_role_that_only_stable_has_keeps_its_size() -> None:
-    stage = Stage(roles({"decode": {"image": A, "replicas": 3}}, by_role=False), policy=policy()).settle()
+    stage = OneStepStage(
+        roles({"decode": {"image": A, "replicas": 3}}, by_role=False), policy=policy()
+    ).settle()
     stage.source(roles({"other": {"image": A}}, by_role=False)).settle()
     revision = next(entry for entry in stage.state.inventory if entry.endswith(stage.state.offered or "?"))
     path = next(name for name in stage.line.files if revision.partition("/")[2] in name)

@@ -7,7 +7,7 @@ import pytest
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import OnNewRevision, Policy
 from gitops_rollout.planner.state.inputs import Command, CommandKind, Presence
-from tests.planner.support.stage import Stage, groups, roles, rolling
+from tests.planner.support.stage import OneStepStage, Stage, groups, roles, rolling
 from tests.workloads.revisions.support.histories import (
     A,
     B,
@@ -188,7 +188,7 @@ def test_the_rollback_of_a_rollback_keeps_every_number_unique() -> None:
 def test_rollback_is_validated_like_a_source_update() -> None:
     role: Object = {"image": A}
     before, after = {"decode": role}, {"decode": role, "prefill": role}
-    stage = Stage(roles(before, by_role=False), Policy()).settle()
+    stage = OneStepStage(roles(before, by_role=False), Policy()).settle()
     first = stage.state.stable
     stage.source(roles(after, by_role=False)).settle().through("all", "complete")
     stage.source(roles(after)).settle()

@@ -37,11 +37,13 @@ from gitops_rollout.planner.state.metric_window import (
     current_soak,
     query_window_seconds,
 )
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.preview.simulate.actors.surroundings import OBSTACLES, OutsideSystems, SimulatedAdmission
 from gitops_rollout.preview.simulate.cluster.api_view import ApiView
 from gitops_rollout.preview.simulate.cluster.manifests import Manifest
 from gitops_rollout.preview.simulate.snapshots import WorldSnapshot
 from gitops_rollout.preview.simulate.world import World
+from gitops_rollout.workloads.modelserving.kind import MODEL_SERVING
 from gitops_rollout.workloads.observation.owner_label import OWNER_LABEL
 
 _REUSE_PERIOD = timedelta(minutes=1)
@@ -135,12 +137,20 @@ class SimulatedObserver:
         obstacle = self._obstacle if self.world.faults.obstacles else None
         cluster = ClusterObserver(lambda: ApiView(self.world))
         if not self._uses_cluster_proof():
-            # Only a cluster can tell the pods of such an object from those of its successor.
-            needs_cluster = OWNER_LABEL in self.world.source.kind.observed.pods("")
-            return OutsideSystems(cluster if needs_cluster or self.has_cluster else None, obstacle=obstacle)
+            has_cluster = self.has_cluster or self._must_read_adopted_pods()
+            return OutsideSystems(cluster if has_cluster else None, obstacle=obstacle)
         # The first publication stands for a workload that ran before the service did.
         has_run = bool(self.world.cluster.live)
         return OutsideSystems(cluster, self._admission, obstacle, cluster if has_run else None, self.turn)
+
+    def _must_read_adopted_pods(self) -> bool:
+        """Return whether only a cluster can tell the adopted pods from their successors."""
+        source, state = self.world.source, self.world.snapshot.state
+        if OWNER_LABEL in source.kind.observed.pods(""):
+            return True
+        if state is None or source.lacks_cluster or source.kind.kind != MODEL_SERVING.kind:
+            return False
+        return routing.may_need_adopted_label(source.kind.under(state.strategy), state)
 
     def toggle_obstacle(self) -> str:
         """End the current obstacle, or else start a random one."""

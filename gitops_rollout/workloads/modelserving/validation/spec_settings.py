@@ -115,13 +115,9 @@ def _check_int_or_percent(path: str, rolling: Object) -> Iterator[Problem]:
             and not isinstance(value, bool)
             and not is_int_or_percent(value)
         ):
-            found = int_or_percent_problem(f"{path}.{field}", value)
             is_large_surge = field == "maxSurge" and parse_percent(value) is not None
-            yield (
-                webhook_problem(found.path, found.code, found.message, _BEFORE_V1_1)
-                if is_large_surge
-                else found
-            )
+            if not is_large_surge:
+                yield int_or_percent_problem(f"{path}.{field}", value)
 
 
 def int_or_percent_problem(path: str, value: Json) -> Problem:

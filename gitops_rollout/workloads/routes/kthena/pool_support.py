@@ -14,9 +14,7 @@ from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, Route
 from gitops_rollout.workloads.routes.kthena.precedence import gateways_of, serves_any
 from gitops_rollout.workloads.routes.route_input import RouteInput
 
-NO_MODEL_SERVER = (
-    "Kthena's router sees only pods that a ModelServer selects"
-)
+NO_MODEL_SERVER = "Kthena's router sees only pods that a ModelServer selects"
 
 
 def why_overridden(

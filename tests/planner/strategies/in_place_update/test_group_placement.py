@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from gitops_rollout.api.workload import WHOLE
 from tests.planner.support.kthena import Group, Kthena
 from tests.planner.support.ordinal_simulation import Move, OrdinalSimulation
-from tests.planner.support.stage import KIND, accepted, groups
+from tests.planner.support.stage import OneStepStage, accepted, groups
 
 MERGE: Move = ("merge", None)
 A, B, C = "engine:a", "engine:b", "engine:c"
@@ -136,6 +136,7 @@ def test_groups_below_the_partition_stay_stable_and_the_rest_update(partition: i
 
 @given(replicas=st.integers(0, 50), floor=st.integers(0, 60) | st.integers(0, 100).map("{}%".format))
 def test_percentage_partition_rounds_towards_stable(replicas: int, floor: int | str) -> None:
-    (resolved,) = KIND.floors(accepted(groups(A, replicas, floor)).controls).values()
+    kind = OneStepStage.kind  # it accepts a partition above the replicas
+    (resolved,) = kind.floors(accepted(groups(A, replicas, floor), kind).controls).values()
     exact = floor if isinstance(floor, int) else int(floor[:-1]) * replicas / 100
     assert exact <= resolved < exact + 1

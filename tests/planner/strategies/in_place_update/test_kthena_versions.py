@@ -5,14 +5,11 @@ from typing import ClassVar
 
 import pytest
 
-from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, sequence
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY, Policy
 from gitops_rollout.output.gates.text.context import GateContext
 from gitops_rollout.output.gates.text.message_layout import gate_body_lines
-from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.rendered_plan import offered_impact
-from gitops_rollout.workloads.modelserving.controllers import CONTROLLERS
 from gitops_rollout.workloads.modelserving.kind import ModelServingKind
 from gitops_rollout.workloads.protocol import Kind
 from tests.planner.support.stage import KEY, Stage, groups, images, role_of, roles, steps
@@ -29,10 +26,6 @@ class Released(Stage):
     """A workload with no Kthena version set, so that v1.0 is assumed."""
 
     kind: ClassVar[Kind] = RELEASED
-
-
-class Proposed(Stage):
-    kind: ClassVar[Kind] = ModelServingKind(CONTROLLERS[Kthena.PROPOSAL], version_assumed=False)
 
 
 def start_rollout(stage: Stage, *gates: str) -> Stage:
@@ -97,16 +90,9 @@ def test_single_gate_respects_the_source_partition() -> None:
 
 
 @pytest.mark.parametrize("stage", [Released, Stage])
-def test_rollback_drops_the_partition_if_lost_groups_return_on_the_candidate(stage: type[Stage]) -> None:
+def test_rollback_drops_the_partition(stage: type[Stage]) -> None:
     back = start_rollout(stage(groups("engine:a"), STEPS)).merge().source(groups("engine:a")).settle()
     assert (back.image, back.partition, back.gate and back.gate.step) == ("engine:a", None, "complete")
-
-
-def test_rollback_keeps_the_partition_if_lost_groups_return_on_stable() -> None:
-    back = (
-        start_rollout(Proposed(groups("engine:a"), STEPS), "1", "50pct").source(groups("engine:a")).settle()
-    )
-    assert (back.image, back.partition) == ("engine:a", 2)
 
 
 def test_last_rollback_gate_shows_how_to_list_candidate_pods() -> None:
@@ -120,60 +106,30 @@ def test_complete_gate_shows_how_to_list_outdated_pods() -> None:
     assert f"gitops-rollout.io/revision!={stage.revision('engine:b')}`" in gate_body(stage)
 
 
-def role_by_role(kind: type[Stage] = Stage) -> Stage:
+def role_by_role() -> Stage:
     """Return a rollout by role in which half of decode runs engine:b."""
-    stage = kind(by_role(), STEPS).settle().source(by_role("engine:b")).settle()
+    stage = Stage(by_role(), STEPS).settle().source(by_role("engine:b")).settle()
     return stage.through("1", "50pct")
 
 
-def test_rollback_by_role_publishes_stable_with_reordered_roles() -> None:
+def test_rollback_by_role_publishes_stable_as_it_was_written() -> None:
     stage = role_by_role().source(by_role()).settle()
-    assert (role_order(stage), images(stage.published)["decode"]) == (["decode", "prefill"], "engine:a")
+    assert (role_order(stage), images(stage.published)["decode"]) == (["prefill", "decode"], "engine:a")
     assert role_of(stage.published, "decode").get("partition") is None
-    assert role_order(stage.through("complete")) == ["decode", "prefill"]
 
 
-def test_each_rollback_reorders_roles_and_a_new_stable_resets_them() -> None:
-    stage = role_by_role().source(by_role()).settle().through("complete")
-    stage.source(by_role("engine:b")).settle().through("1")
-    assert role_order(stage) == ["prefill", "decode"]
-    assert role_order(stage.source(by_role()).settle()) == ["prefill", "decode"]
-    stage.through("complete").source(by_role("engine:c")).settle().through("1", "50pct", "100pct", "complete")
-    assert (role_order(stage), stage.state.turns) == (["prefill", "decode"], 0)
-
-
-def test_repeated_abort_reorders_the_roles_again() -> None:
-    stage = role_by_role().run_command(Command.ABORT)
-    assert (
-        role_order(stage),
-        "Kthena's controller has restarted: run `gitops-rollout abort" in gate_body(stage),
-    ) == (
-        ["decode", "prefill"],
-        True,
-    )
-    assert role_order(stage.run_command(Command.ABORT)) == ["prefill", "decode"]
-
-
-def test_proposed_kthena_needs_no_role_reordering() -> None:
-    stage = role_by_role(Proposed).source(by_role()).settle()
-    assert (role_order(stage), role_of(stage.published, "decode").get("partition")) == (
-        ["prefill", "decode"],
-        2,
-    )
-
-
-def test_single_role_rolls_out_in_one_step() -> None:
+def test_single_role_rolls_out_in_steps() -> None:
     alone: dict[str, Object] = {"decode": {"image": "engine:a", "replicas": 4}}
     stage = Stage(roles(alone), STEPS).settle()
     stage.source(roles({"decode": {**alone["decode"], "image": "engine:b"}})).settle()
-    assert (stage.gate and stage.gate.step, "single role" in gate_body(stage)) == ("all", True)
+    assert stage.gate.step == "1"
 
 
-def test_scale_up_waits_for_the_end_of_a_rollout_by_role() -> None:
+def test_more_groups_wait_for_the_end_of_a_rollout_by_role() -> None:
     stage, more = role_by_role(), {**by_role("engine:b", replicas=6)}
     more = {**more, "spec": {**more["spec"], "replicas": 3}}  # type: ignore[dict-item]
     stage.source(more).settle()
-    assert (at(stage.published, "spec", "replicas"), role_of(stage.published, "decode")["replicas"]) == (2, 4)
+    assert (at(stage.published, "spec", "replicas"), role_of(stage.published, "decode")["replicas"]) == (2, 6)
     assert "CONTROLS_HELD" in stage.codes or stage.run_pass().plan.notes
     stage.through("100pct", "complete").settle()
     assert (at(stage.published, "spec", "replicas"), role_of(stage.published, "decode")["replicas"]) == (3, 6)

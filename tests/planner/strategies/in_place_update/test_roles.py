@@ -18,7 +18,6 @@ def published(**changes: Object) -> Stage:
     return Stage(served(**changes)).settle()
 
 
-TURNED = [("decode", "engine:a"), ("prefill", "engine:a")]
 DECODE = served(decode={"image": "engine:b"})
 
 
@@ -63,17 +62,12 @@ def test_each_role_respects_its_own_source_partition() -> None:
     assert partitions(stage.through("100pct")) == {"prefill": 1, "decode": 1}
 
 
-def test_a_role_that_is_scaled_up_waits_for_the_end_of_the_rollout() -> None:
+def test_a_role_that_is_scaled_up_gets_its_new_instances_from_stable() -> None:
     stage = published().source(DECODE).settle().through("1", "50pct")
     stage.source(served(decode={"image": "engine:b", "replicas": 6}, prefill={"replicas": 3})).settle()
-    assert (partitions(stage), counts(stage)) == ({"prefill": None, "decode": 2}, {"prefill": 2, "decode": 4})
+    assert (partitions(stage), counts(stage)) == ({"prefill": None, "decode": 6}, {"prefill": 3, "decode": 6})
     stage.through("100pct", "complete").settle()
     assert counts(stage) == {"prefill": 3, "decode": 6}
-
-
-def test_rollback_publishes_stable_with_reordered_roles() -> None:
-    stage = published().source(DECODE).settle().through("1", "50pct").source(served()).settle()
-    assert (list(images(stage.published).items()), partitions(stage)["decode"]) == (TURNED, None)
 
 
 def test_third_revision_of_another_role_reverts_the_role_of_the_second() -> None:

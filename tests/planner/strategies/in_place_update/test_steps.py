@@ -58,7 +58,7 @@ def test_rollout_stops_at_the_source_partition(floor: Json, partition: int, gate
     assert (stage.partition, stage.gate and stage.gate.step) == (partition, gate)
 
 
-@pytest.mark.parametrize("floor", [4, 5, "100%"])
+@pytest.mark.parametrize("floor", [4, "100%"])
 def test_floor_covering_all_replicas_opens_no_gate(floor: Json) -> None:
     stage = idle_workload(floor=floor).source(groups(B, floor=floor)).settle()
     assert (stage.gate, stage.image, stage.partition) == (None, "engine:a", floor)
@@ -95,7 +95,7 @@ def test_scaling_up_creates_new_replicas_on_stable(steps_taken: tuple[str, ...])
 @pytest.mark.parametrize("replicas", [3, 2])
 def test_a_step_whose_canary_is_scaled_away_is_offered_again_with_one_replica(replicas):
     stage = rolling("1").source(groups(B, replicas)).settle()
-    assert (stage.partition, stage.gate.step, stage.gate.partition) == (3, "1", {"*": replicas - 1})
+    assert (stage.partition, stage.gate.step, stage.gate.partition) == (replicas, "1", {"*": replicas - 1})
     stage.merge().settle()
     assert stage.in_force[2] == "1"
     assert stage.gate.step == ("50pct" if replicas == 3 else "100pct")
@@ -103,7 +103,7 @@ def test_a_step_whose_canary_is_scaled_away_is_offered_again_with_one_replica(re
 
 def test_no_gate_opens_once_scaling_has_left_only_a_replica_of_stable():
     stage = rolling("1").source(groups(B, 1)).settle()
-    assert (stage.partition, stage.gate) == (3, None)
+    assert (stage.partition, stage.gate) == (1, None)
     assert "scaling has left it none" in stage.last.plan.hold.message
 
 
@@ -155,7 +155,7 @@ def test_without_steps_one_gate_asks_for_everything() -> None:
     assert stage.through("all", "complete").state.stable == stage.revision(B)
 
 
-@pytest.mark.parametrize(("replicas", "partition"), [(5, 5), (1, 3)])
+@pytest.mark.parametrize(("replicas", "partition"), [(5, 5), (1, 1)])
 def test_a_raised_partition_protects_no_replica_that_a_scale_down_removes(replicas, partition) -> None:
     stage = rolling("1").source(groups(B, 6)).settle()
     assert stage.partition == 6

@@ -1,0 +1,31 @@
+"""A routed update in place selects adopted pods by Kthena's own label, which is read from the cluster."""
+
+import re
+
+import pytest
+
+from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.run import Outcome
+from tests.preview.simulate.judge.runs import run_simulation
+from tests.preview.simulate.support.kthena_v1_1 import BY_ROLE, source
+from tests.preview.simulate.support.policies import OBSERVED, ROUTED
+
+pytestmark = pytest.mark.slow
+
+
+def without_label(policy):
+    return re.sub(r"  adopt: .*\n", "", policy)
+
+
+@pytest.mark.parametrize("policy", [ROUTED, OBSERVED], ids=["Manual", "Cluster"])
+@pytest.mark.parametrize("spec", ["", BY_ROLE % ""], ids=["groups", "roles"])
+def test_rollout_finishes_without_a_written_label(policy, spec):
+    run = run_simulation(source(spec, without_label(policy), decode="replicas: 4"), Faults())
+    assert (run.outcome, run.violations) == (Outcome.FINISHED, ())
+
+
+def test_without_a_cluster_the_simulation_asks_for_the_label():
+    unobserved = source(policy=without_label(ROUTED))
+    unobserved.lacks_cluster = True
+    run = run_simulation(unobserved, Faults())
+    assert (run.outcome, "adopt.revisionLabel" in run.reason) == (Outcome.UNFINISHED, True)
