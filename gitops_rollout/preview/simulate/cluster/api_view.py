@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from gitops_rollout.api.errors import NotReadable
-from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence
+from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, with_at
 from gitops_rollout.planner.state.timestamps import format_timestamp
 from gitops_rollout.preview.simulate.cluster import controller_counts
 from gitops_rollout.preview.simulate.cluster.gateway import ROUTE
@@ -133,6 +133,8 @@ class ApiView:
         ]
         if kind == self.world.controller.kind:
             value = self.world.controller.live_object(self.world.cluster.stored(manifest))
+            if self.world.is_controller_current:
+                value = with_at(value, ("status", "observedGeneration"), write.generation)
             managers = self._add_scaler(manifest, mapping(managers[0]))
         elif kind in (ROUTE, "InferencePool"):
             value = {**value, "status": {"parents": self._render_parents(manifest)}}
