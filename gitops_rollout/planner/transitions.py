@@ -36,6 +36,12 @@ def required_facts(state: State, gate: Gate) -> tuple[Fact, ...]:
         return tuple(fact for fact in facts if fact.type is not FactType.DRAINED)
     if transition is Transition.STEP and live_groups.is_step_empty(state):
         facts = tuple(fact for fact in facts if fact != Fact(FactType.ROUTABLE, state.candidate or ""))
+    if (
+        transition is Transition.COMPLETE
+        and (graph := state.graph(state.candidate))
+        and graph.stableKeepsPods
+    ):
+        facts = tuple(fact for fact in facts if fact.type is not FactType.GONE)
     has_stopped = (
         transition is Transition.STEP and state.graph(state.candidate) and is_shut_down(state, state.stable)
     )

@@ -1,5 +1,6 @@
 """Parallel rollouts on the real Kthena: selectors, the webhook, and a stable that cannot grow."""
 
+import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -16,7 +17,6 @@ from gitops_rollout.workloads.modelserving.revision.controls import controls_of
 from gitops_rollout.workloads.rendering.injection import Injection
 from tests.reconcile.support.specs import policy, serving
 from tests.servers.api_server import wait_until
-from tests.servers.kthena import REVISIONS
 from tests.upstream.clients import IMAGE, constant_requests
 from tests.upstream.model_routes import ROUTING, advance_to, deploy
 from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
@@ -99,16 +99,9 @@ def test_stand_in_webhook_agrees_and_derived_objects_pass(kthena, limit):
 
 def test_abort_restores_stable_after_its_role_was_scaled(environment):
     stage = publish(environment)
-    pods = set(environment.kubelet.pods)
     stage.change("      replicas: 1", "      replicas: 2")
     stage.until("Stable")
     stage.change("engine:1", "engine:2")
-    if not CONTROLLERS[Kthena(environment.kthena.release.version)].role_replicas_recorded:
-        assert "kubectl delete controllerrevisions" in stage.until("Closed").closed
-        selector = "labelSelector=modelserving.volcano.sh/name%3Dchat"
-        assert stage.server.ask("DELETE", f"{REVISIONS.format(stage.namespace)}?{selector}").status == 200
-        environment.settle()
-        assert pods <= set(environment.kubelet.pods)
     stage.until("WaitingForGate", merges=2)
     assert stage.images() == {"engine:1": 6, "engine:2": 4}
     stage.run_command("abort")
@@ -133,7 +126,8 @@ def test_webhook_counts_one_group_if_an_autoscaler_owns_the_count(kthena):
     manifest = yaml.safe_load(serving(extra=QUARTER))
     manifest["metadata"]["namespace"] = "default"
     del manifest["spec"]["replicas"]
-    assert "maxUnavailable cannot be 0" in kthena.server.apply(manifest, "modelservings", dry=True).message
+    message = kthena.server.apply(manifest, "modelservings", dry=True).message
+    assert re.search(r"maxUnavailable .*cannot (be|both resolve to) 0", message)
 
 
 def hang(environment, *ordinals):

@@ -246,6 +246,8 @@ class Graph:
 
     They are published with this graph's name instead. Like `omittedLabels`, it is fixed beforehand.
     """
+    stableKeepsPods: bool = False  # noqa: N815
+    """Whether the pods that it replaces may ignore a scale-down, and so stop only with their object."""
     stopsStable: bool = False  # noqa: N815
     """Whether stable stops entirely to make room for this graph (`capacity.downtime`)."""
     serves: str = ""

@@ -175,6 +175,12 @@ def worker_graph_replicas(state: State, desired: Thresholds) -> dict[str, int]:
     return {name: 0 if name in own_components else count for name, count in desired.items()}
 
 
+def running_text(history: History, state: State) -> Object:
+    """Return stable's text with the labels that its pods have. An update in place starts from that."""
+    graph = state.graph(state.stable)
+    return without_pod_labels(history[state.stable].text, graph.omittedLabels if graph is not None else ())
+
+
 def published_text(text: Object, graph: Graph | None) -> Object:
     """Return a revision's text without the pod labels that its graph omits, and with the graph's name."""
     if graph is None:

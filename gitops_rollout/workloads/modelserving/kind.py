@@ -52,7 +52,7 @@ from gitops_rollout.workloads.modelserving.validation import (
     kthena_version,
     policy_rules,
 )
-from gitops_rollout.workloads.modelserving.validation.own_labels import written_groups
+from gitops_rollout.workloads.modelserving.validation.own_labels import check_replaceable, written_groups
 from gitops_rollout.workloads.modelserving.validation.plugins import check_plugin_chain
 from gitops_rollout.workloads.modelserving.validation.policy_rules import check_parallel_policy
 from gitops_rollout.workloads.observation.endpoint import Endpoint
@@ -207,6 +207,7 @@ class ModelServingKind(Kind):
         return (
             *immutable_fields.check_update(text, controls, new),
             *immutable_fields.check_v1_1_update(text, new),
+            *check_replaceable(text, new),
         )
 
     def check_policy(self, spec: Spec, policy: Policy) -> Iterator[Problem]:

@@ -8,8 +8,10 @@ import pytest
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.planner.phases.observation.advance import is_taken_automatically
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.facts import Fact, FactType
 from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.planner.strategies.parallel import creation
+from gitops_rollout.planner.transitions import required_facts
 from gitops_rollout.preview.simulate.cluster.manifests import Manifest
 from gitops_rollout.preview.simulate.controllers.kthena_groups import KthenaGroups
 from gitops_rollout.preview.simulate.controllers.per_object import PerObjectController
@@ -17,7 +19,7 @@ from gitops_rollout.workloads.modelserving.observation.observer import SERVING_O
 from gitops_rollout.workloads.registry import exposure_of, renamed_exposure
 from gitops_rollout.workloads.revisions.record import NO_INJECTION
 from tests.planner.support.parallel_serving import NEW, OLD, PARALLEL, ParallelStage, image_of
-from tests.planner.support.stage import groups, steps
+from tests.planner.support.stage import OneStepStage, Stage, accepted, groups, steps
 from tests.workloads.routes.kthena.files import (
     EXAMPLE,
     LABELS,
@@ -58,11 +60,31 @@ def test_only_new_objects_lose_the_group_label():
     assert group_labels(stage) == {NEW: None, OLD: None}
 
 
+@pytest.mark.parametrize(("build", "waits"), [(groups, True), (labelled, False)])
+def test_completion_does_not_wait_for_pods_that_stop_only_with_their_object(build, waits):
+    stage = ParallelStage(build(OLD), PARALLEL).settle().source(groups(NEW)).settle()
+    stage.through("1", "50pct", "100pct", "drained")
+    facts = required_facts(stage.state, stage.gate)
+    assert (stage.gate.step, Fact(FactType.GONE, stage.state.stable) in facts) == ("complete", waits)
+
+
+def test_v1_1_refuses_an_update_in_place_of_pods_that_it_ignores():
+    old = accepted(labelled(OLD))
+
+    def check(kind, new):
+        return [problem.code for problem in kind.check_update(old.text, old.controls, accepted(new))]
+
+    assert (check(Stage.kind, groups(NEW)), check(Stage.kind, labelled(OLD, 5))) == (["STRATEGY"], [])
+    assert check(OneStepStage.kind, groups(NEW)) == []
+
+
 def test_changing_the_strategy_does_not_bring_the_label_back():
     stage = canary().through("50pct", "100pct", "drained", "complete")
     for policy in (steps("100%"), PARALLEL):
         stage.policy = policy
         assert group_labels(stage.settle()) == {NEW: None}
+    stage.policy = steps("100%")
+    assert group_labels(stage.source(labelled("engine:c")).settle().merge()) == {"engine:c": None}
 
 
 @pytest.fixture

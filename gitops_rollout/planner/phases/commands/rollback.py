@@ -27,7 +27,7 @@ from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.inputs import Command, CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.planner.state.model import Held, State
 from gitops_rollout.planner.state.phase import RolloutPhase
-from gitops_rollout.planner.strategies import own_sizes
+from gitops_rollout.planner.strategies import graphs, own_sizes
 from gitops_rollout.planner.strategies.graphs import replicas_of
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.transitions import required_facts
@@ -92,7 +92,9 @@ def _why_invalid(inputs: PlanInput, builder: PlanBuilder, target: Revision) -> s
     kind = inputs.kind
     spec = builder.history.spec(inputs.key, target.text, own_sizes.controls_of(kind, state, target.id))
     problems = (
-        *kind.check_update(builder.history[state.stable].text, state.accepted.controls, spec),
+        *kind.check_update(
+            graphs.running_text(builder.history, builder.state), state.accepted.controls, spec
+        ),
         *resizing.check_way_back(inputs, builder, kind, spec),
     )
     return "; ".join(

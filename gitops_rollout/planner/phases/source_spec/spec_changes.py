@@ -34,7 +34,7 @@ from gitops_rollout.planner.state.model import Origin, State, Withdraw
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.router_state import needs_revision_labels
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
-from gitops_rollout.planner.strategies import pacing
+from gitops_rollout.planner.strategies import graphs, pacing
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.workloads.changes.client_changes import predict_client_changes
@@ -176,7 +176,7 @@ def scale_down(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     _, new = resizing.apply_sizes(inputs, builder, spec, lambda _, controls: controls)
     old = state.accepted.controls
     new = kind.retain(old, new, components_in_use)
-    refused = kind.check_update(builder.history[state.stable].text, old, spec)
+    refused = kind.check_update(graphs.running_text(builder.history, builder.state), old, spec)
     before, after = (kind.effective_controls(with_own_counts(controls, {})) for controls in (old, new))
     if refused or before == after or not _only_lowers(before, after):
         return builder

@@ -21,6 +21,7 @@ from gitops_rollout.planner.state.origin import find_origin
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.pipeline_order import Clearance
 from gitops_rollout.planner.state.veto import VetoedOffer
+from gitops_rollout.planner.strategies import graphs
 from gitops_rollout.planner.strategies.registry import strategy_of
 from gitops_rollout.workloads.revisions.changed_fields import undoes
 from gitops_rollout.workloads.revisions.record import Revision
@@ -159,9 +160,10 @@ def _is_accepted(inputs: PlanInput, builder: PlanBuilder, revision: Revision) ->
         return True
     controls = state.accepted.controls
     spec = builder.history.spec(inputs.key, revision.text, controls, revision.config_maps)
-    stable = builder.history[state.stable]
     mixes_revisions = tuple(strategy_of(kind).find_mixing_problems(kind, builder, spec, builder.policy))
-    return not mixes_revisions and not tuple(kind.check_update(stable.text, controls, spec))
+    return not mixes_revisions and not tuple(
+        kind.check_update(graphs.running_text(builder.history, builder.state), controls, spec)
+    )
 
 
 def _note_newer(inputs: PlanInput, builder: PlanBuilder, selected: Revision, newest: Revision) -> PlanBuilder:

@@ -54,14 +54,16 @@ def _accept_spec(inputs: PlanInput, builder: PlanBuilder, *, with_controls: bool
         return spec_changes.continue_held_rollback(inputs, builder)
     if inputs.desired.presence is not Presence.PRESENT or spec is None:
         return builder
-    stable, policy = builder.history[builder.state.stable], inputs.desired.policy
+    policy = inputs.desired.policy
     # Validate under the source's strategy, unless `accept_policy` is going to keep the current one.
     strategy_frozen = (
         policy is None or builder.state.candidate is not None or graphs.stable_borrows_workers(builder.state)
     )
     kind = inputs.kind if policy is None or strategy_frozen else inputs.kind.under(policy.strategy)
     refused = (
-        *kind.check_update(stable.text, builder.state.accepted.controls, spec),
+        *kind.check_update(
+            graphs.running_text(builder.history, builder.state), builder.state.accepted.controls, spec
+        ),
         *resizing.check_way_back(inputs, builder, kind, spec),
         *strategy_of(kind).find_mixing_problems(kind, builder, spec, policy),
     )

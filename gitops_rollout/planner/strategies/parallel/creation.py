@@ -44,6 +44,7 @@ def stable_graphs_at_rest(inputs: PlanInput, builder: PlanBuilder) -> tuple[Grap
         recorded,
         replicas=_parked_replicas(inputs, builder) if state.is_waking else None,
         stopsStable=False,
+        stableKeepsPods=False,
         stage="serving",
         contracts=_stable_contracts(inputs, builder, recorded),
     )
@@ -122,6 +123,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     restart = parallel.restart(state.accepted.controls)
     # An adapter's count that is never published has nothing to hand over when this graph becomes stable.
     autoscaled = state.autoscaling.components.keys() - {WHOLE} if state.autoscaling is not None else ()
+    stable, running = builder.history.get(state.stable), state.graph(state.stable)
     graph = Graph(
         name,
         offered.id,
@@ -130,6 +132,7 @@ def add_offered_graph(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
         contracts=_declared_contracts(inputs, builder, offered),
         released=tuple(sorted(autoscaled)),
         omittedLabels=tuple(sorted({label for label, _ in deletion_labels(offered.text)})),
+        stableKeepsPods=bool(stable and deletion_labels(graphs.published_text(stable.text, running))),
         standsFor=f"{key.namespace}/{key.name}" if graphs.names_itself(key, offered.text) else "",
         serves=key.name if routing.wants_service_route(state) and not parallel.keeps_name() else "",
     )

@@ -7,14 +7,18 @@ The template's value wins, in every version, and Kthena then trusts it:
     role, role-id, entry  identify a pod within its group, for readiness, deletion and headless Services
     the two hashes        tell whether a pod is outdated
 
-The `lws-standard-labels` plugin runs after the template, so its labels win.
+v1.1 ignores a pod whose group-name it has not generated, so that pod stops only with its ModelServing. The
+`lws-standard-labels` plugin runs after the template, so its labels win.
 """
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import Json, Object, at, mapping
 from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.modelserving.manifest import ServingManifest
 from gitops_rollout.workloads.modelserving.observation.pod_labels import (
@@ -22,16 +26,17 @@ from gitops_rollout.workloads.modelserving.observation.pod_labels import (
     LABEL_DOMAIN,
     REVISION_LABELS,
 )
-from gitops_rollout.workloads.modelserving.revision.canonical_form import role_name
+from gitops_rollout.workloads.modelserving.revision.canonical_form import revision_form, role_name
 from gitops_rollout.workloads.modelserving.schema import TEMPLATE_FIELDS
+from gitops_rollout.workloads.validation.upstream import webhook_rule
 from gitops_rollout.workloads.values import problem
 
 _NAME, _ROLE, _ENTRY = (f"{LABEL_DOMAIN}/{label}" for label in ("name", "role", "entry"))
 _EFFECTS = {
     _NAME: "Kthena finds a pod's ModelServing by it",
     GROUP_LABEL: (
-        "Kthena deletes all pods of the namespace that have this value together, so it cannot scale or "
-        "update single groups. Under strategy Parallel, new objects are published without it"
+        "Kthena cannot scale or update single groups then: v1.0 deletes all pods of the namespace that have "
+        "this value together, and v1.1 none. Under strategy Parallel, new objects are published without it"
     ),
     _ROLE: "Kthena finds a pod's role by it",
     _ENTRY: "Kthena tells entry pods from workers by it",
@@ -81,6 +86,19 @@ def check_parallel_labels(spec: Spec) -> Iterator[Problem]:
             f"{_EFFECTS[key]}. Remove the label: Kthena sets it itself"
         )
         yield problem("strategy", "POLICY_INVALID", message)
+
+
+@webhook_rule({Kthena.V1_1})
+def check_replaceable(old_text: Object, new: Spec) -> Iterator[Problem]:
+    """Refuse an update in place of pods that Kthena v1.1 ignores. It would never finish."""
+    generated = re.compile(rf"{re.escape(new.key.name)}-\d+")
+    is_ignored = any(not generated.fullmatch(value) for _, value in written_groups(old_text))
+    if is_ignored and not forms_equal(revision_form(old_text), revision_form(new.text)):
+        message = (
+            f"Kthena v1.1 would replace no pod, because the running templates overwrite {GROUP_LABEL}. "
+            "Write `strategy: Parallel`, which starts a new object without that label"
+        )
+        yield problem("spec.template.roles", "STRATEGY", message)
 
 
 def written_groups(source_text: Object) -> frozenset[tuple[str, str]]:
