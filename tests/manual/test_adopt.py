@@ -20,7 +20,6 @@ def test_a_running_modelserving_is_published_unchanged(guide, server, tmp_path):
     connect(guide, server)
     use_repositories(guide, pipeline.team)
     guide.replace("-n serving", f"-n {pipeline.namespace}")
-    guide.replace("kthena: v1.0", "kthena: v1.1")  # The version of the CRD in the test data.
 
     assert "ADOPTED_OTHER" not in guide.run(until="gitops-rollout status")
 

@@ -125,7 +125,8 @@ class KthenaPlayer:
             self.server.ask("DELETE", f"{REVISIONS.format(self.namespace)}/{name}")
         self._kept = set()
         self.controller._stored_revisions = {}
-        self.controller.current = type(self.controller.current)()
+        if not self.by_role:
+            self.controller.current = ""
         self.controller.status = ("", "")
 
     def settle(self) -> None:

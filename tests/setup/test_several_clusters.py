@@ -44,7 +44,7 @@ def clusters(monkeypatch):
     facts = dict.fromkeys((*NAMES, "hub", "tools"), ClusterFacts())
     for module in ("proposing", "deployment"):
         monkeypatch.setattr(
-            f"gitops_rollout.cli.init.{module}.read_cluster", lambda place, **_: facts[place.context]
+            f"gitops_rollout.setup.init.{module}.read_cluster", lambda place, **_: facts[place.context]
         )
     return facts
 

@@ -46,7 +46,11 @@ def run_old(release, tmp_path_factory):
     folder = unpack_release(release, tmp_path_factory.mktemp(release))
 
     def run(team, *arguments):
-        where = ["--config", str(team.settings), "--cache", str(team.folder / "old-cache")]
+        settings = team.settings
+        if FORMATS[release] == 1:  # these releases do not know Kthena v1.1
+            settings = team.folder / "old-settings.yaml"
+            settings.write_text(team.settings.read_text().replace("v1.1", "main"))
+        where = ["--config", str(settings), "--cache", str(team.folder / "old-cache")]
         command = [sys.executable, "-m", "gitops_rollout", *arguments, *where]
         environment = os.environ | {"PYTHONPATH": str(folder)}
         return subprocess.run(

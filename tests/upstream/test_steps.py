@@ -53,6 +53,20 @@ def test_canary_that_a_scale_down_removes_does_not_pass_its_step(environment):
     assert len(stable & environment.kubelet.pods.keys()) >= 2
 
 
+def test_groups_return_as_stable_after_a_scale_down_to_zero(environment):
+    stage = environment.stage
+    environment.deploy("steps: [1, 100%], proof: Cluster")
+    stage.change("1.0.0", "2.0.0")
+    stage.until("WaitingForGate", merges=1)
+    environment.scale(4, 0)
+    environment.scale(0, 4)
+    assert stage.images() == {"vllm:1.0.0": 4}
+
+    stage.until("Stable")
+
+    assert stage.images() == {"vllm:2.0.0": 4}
+
+
 def test_images_that_change_in_place_keep_their_pods_through_an_abort_and_a_rollout(environment):
     stage = environment.stage
     environment.deploy(

@@ -60,7 +60,7 @@ class OrdinalSimulation:
 
     @property
     def wanted(self) -> Object:
-        return groups(self.image, self.replicas, self.floor)
+        return groups(self.image, self.replicas, self.floor and min(self.floor, self.replicas))
 
     @property
     def state(self) -> State:
@@ -109,8 +109,8 @@ class OrdinalSimulation:
         return {ordinal: group.uid for ordinal, group in self.kthena.groups.items()}
 
     def finish(self) -> None:
-        """Merge all remaining gates. The source's partition is removed first, as it would block the end."""
-        self.replicas, self.floor = max(1, self.replicas), None
+        """Merge all remaining gates. A partition in the source, or a single replica, would block the end."""
+        self.replicas, self.floor = max(2, self.replicas), None
         self.stage.source(self.wanted).settle()
         if self.state.rejected is not None:
             self.stage.run_command(Command.RETRY)

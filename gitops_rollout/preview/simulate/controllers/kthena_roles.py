@@ -282,7 +282,7 @@ class KthenaRoles(KthenaController[InstancePosition, DesiredRoles]):
         """Create missing groups at the lowest free ordinals."""
         free = [ordinal for ordinal in range(desired.groups) if ordinal not in self.revisions]
         created = free[: max(0, desired.groups - len(self.revisions))]
-        if created or self.version.records_pod_revisions:
+        if created or (desired.roles and self.version.records_pod_revisions):
             self._store_revision(desired.update_revision, desired.template)
         self.revisions |= dict.fromkeys(created, desired.update_revision)
 

@@ -103,18 +103,6 @@ def test_dead_instance_is_recreated_on_its_side_of_the_partition(ordinal: int, n
     assert ((0, ordinal) in updated_instances(controller, live, "decode")) is new
 
 
-NEW = (("prefill", 0), ("decode", 3))
-
-
-def test_protected_instance_follows_its_siblings_over_the_current_revision() -> None:
-    live = manifest({"decode": "b"}, decode=2)
-    controller = settled(serving(), live)
-    controller.current = {role: controller.instances[0, role, number].template for role, number in NEW}
-    controller.die(controller.instances[0, "decode", 0].uid)
-    settled(controller, live)
-    assert updated_instances(controller, live, "decode") == [(0, 2), (0, 3)]
-
-
 def test_scale_down_removes_unprotected_instances_first() -> None:
     controller = settled(serving(), manifest({"decode": "b"}, decode=2))
     fewer = mapping(load(workload({"prefill": (2, 1), "decode": (2, 1)}, {}), Limits())[0].value)

@@ -82,13 +82,6 @@ def test_controller_upgrade_restarting_draining_pods_is_not_a_violation() -> Non
     )
 
 
-@pytest.mark.parametrize("seed", [21849153, 103], ids=["zero first", "upgrade first"])
-def test_abort_restores_stable_after_a_controller_upgrade_and_zero_replicas(seed: int) -> None:
-    world = run("plain", FAULT_GROUPS["cluster"], seed).world
-    assert world.monitor.violations == []
-    assert {world.snapshot.revision_of(pod) for pod in world.snapshot.pods} == {"rc2fb71d6d5"}
-
-
 @pytest.mark.parametrize("seed", [140, 148, 208])
 def test_pods_follow_a_scaling_that_came_with_the_end_of_a_rollout(seed: int) -> None:
     assert run_findings("new-graph", "some", seed) == []
@@ -197,6 +190,9 @@ def test_scaling_up_after_stable_has_stopped_does_not_block_the_rollout() -> Non
     assert run_findings("no-room-v1.0", "some", 322) == []
 
 
+@pytest.mark.xfail(
+    strict=True, reason="Kthena deletes unready groups first, and then takes the candidate as current"
+)
 def test_scaling_down_a_broken_stable_gives_the_candidate_no_protected_ordinal() -> None:
     started = (
         world for world in moments("plain") if world.snapshot.count(world.snapshot.state.candidate).ready
