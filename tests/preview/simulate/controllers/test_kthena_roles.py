@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.controllers import Kthena
@@ -17,6 +17,7 @@ from gitops_rollout.preview.simulate.faults import Faults
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, NotPlayable, SimulatedSource
 from tests.drawn import drawn
 from tests.preview.simulate.judge.runs import prepare_simulation
+from tests.preview.simulate.support.mistake_sweep import finish
 from tests.preview.simulate.support.role_runs import PAIR, ROLE_SCENARIOS, run, workload
 
 pytestmark = pytest.mark.slow
@@ -152,13 +153,26 @@ def test_partition_left_by_a_third_revision_ends_with_the_rollout() -> None:
     strict=True, reason="role by role, a commit with fewer groups does not wait for stable's drain"
 )
 def test_groups_are_not_removed_while_their_requests_drain():
-    assert run("routed", FAULTS["people"], 159731113).world.monitor.violations == []
+    simulation = prepare_simulation(ROLE_SCENARIOS["routed in two groups"], Faults())
+    world = simulation.world
+    next(each for each in simulation.snapshots() if each.state and each.state.published.weight == 100)
+    world.source_state = world.source.state(AFTER, 1)
+    assert finish(world).monitor.violations == []
+
+
+UNDONE_SCALE_DOWN = ("routed in two groups", FAULTS["cluster"], 43931)
+
+
+@pytest.mark.xfail(strict=True, reason="a drain runs to its deadline, even if the scale-down is taken back")
+def test_candidate_serves_again_at_once_if_a_scale_down_is_taken_back():
+    assert run(*UNDONE_SCALE_DOWN).world.monitor.violations == []
 
 
 @pytest.mark.parametrize("group", FAULTS)
 @given(name=st.sampled_from([*ROLE_SCENARIOS]), seed=st.integers(0, 2**32))
 @drawn(3)
 def test_no_fault_of_one_group_breaks_an_invariant_by_role(group: str, name: str, seed: int) -> None:
+    assume((name, FAULTS[group], seed) != UNDONE_SCALE_DOWN)
     assert run(name, FAULTS[group], seed).world.monitor.violations == []
 
 
