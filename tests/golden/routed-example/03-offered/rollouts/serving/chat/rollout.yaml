@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 6-f9b4fb5ac1
+fence: 6-8bf62ea765
 approved: null
 state:
   format: 8
@@ -197,7 +197,7 @@ state:
           request: 300s
   since:
     changed: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -207,4 +207,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 89780d837c2c05c915e972fea8cacb045f45e9520fcad9f5b56b0d684a2214ca
+seal: 99ea87760cffa677ebd8f08af1f79d390ba07071c80562a93c93b42269801b42

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-42d14a0c37
+fence: 8-e988cf783c
 approved:
   attempt: 1
-  base: 6-f9b4fb5ac1
+  base: 6-8bf62ea765
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary
@@ -222,7 +222,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -233,4 +233,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: cdcd0a2ddcdf469dcab79d2f780e3bf3f223feaad7d6ffcf2c0ede583e9ed27f
+seal: 8833b1ae9ab082e3c74eadda4b2467b1bdaa5ad515bb0d039f97a6e0bde126c2

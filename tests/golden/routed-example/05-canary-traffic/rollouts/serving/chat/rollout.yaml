@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 10-c719bfdd5b
+fence: 10-d0fd855688
 approved:
   attempt: 1
-  base: 8-42d14a0c37
+  base: 8-e988cf783c
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: canary-traffic
@@ -224,7 +224,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -235,4 +235,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 96bdb3a8560ff6ed96581cf1cae60bad8b96d0ff226e2b038d8acd863d9201e2
+seal: 1cc2b2166b7bbc78cad07d071e97015da021af4b0caf10658558384396ed1ba8

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 12-a83d4c8ddd
+fence: 12-7bbfa8738e
 approved:
   attempt: 1
-  base: 10-c719bfdd5b
+  base: 10-d0fd855688
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: tenth-traffic
@@ -225,7 +225,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -236,4 +236,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 5dddef57a0fb2058c6c2c260b36bd19dfd4d1c7dea7f45ee4223c2d058515bab
+seal: 018d1ca97353c707e58b08480b323226eba908e1d74d122f358f5576c5889e44

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 14-2533502757
+fence: 14-703bc20cfc
 approved:
   attempt: 1
-  base: 12-a83d4c8ddd
+  base: 12-7bbfa8738e
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half
@@ -224,7 +224,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -235,4 +235,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: b29c3d0789390a4a6a345b7a1b2fcaf83f6637bd0f4cca973e702b59684a195b
+seal: 60cd9feda5c135263cad83a4ffea72c96b79e419d508cae7c2a49d9f5c5b3cfe

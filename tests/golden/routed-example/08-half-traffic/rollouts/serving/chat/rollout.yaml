@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 16-71ecae08e6
+fence: 16-693902d24c
 approved:
   attempt: 1
-  base: 14-2533502757
+  base: 14-703bc20cfc
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: half-traffic
@@ -223,7 +223,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -234,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 5daa452b84cba9b62f0152fa6ecc2ffe95be2561d5203f776eb6f9278b432095
+seal: 6c2777267649e3629d3413a53d991b1c4e76c0ca6e78109f03c700cd0f461e79

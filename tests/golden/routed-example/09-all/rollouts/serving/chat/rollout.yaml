@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 18-7221abf5b0
+fence: 18-a167845b38
 approved:
   attempt: 1
-  base: 16-71ecae08e6
+  base: 16-693902d24c
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all
@@ -223,7 +223,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -234,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 39dfc9d611a055440e32e792378ee2c9f8c5c3d3d28d83dd6d67407274206026
+seal: 2519bad84f8121c15b49144061b04b9a89607dc50de5b35bd2ec74bba67585f3

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 20-d98c535e08
+fence: 20-32dfa7a167
 approved:
   attempt: 1
-  base: 18-7221abf5b0
+  base: 18-a167845b38
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: all-traffic
@@ -223,7 +223,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -234,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: c92635aebe3d946dad9a5259784da7c580fd5555927aa555bb2d371dffe00841
+seal: 7fcd92a1d0e82b124bf63f2d615220dc12e0d5efbaaeaaa9d359b49330f74da4

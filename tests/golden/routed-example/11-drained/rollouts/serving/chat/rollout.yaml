@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 22-491291d680
+fence: 22-96adce35d8
 approved:
   attempt: 1
-  base: 20-d98c535e08
+  base: 20-32dfa7a167
   revision: r964c4a20c3
   digest: 964c4a20c3cd347b4ceb9632d0fb5da74d18a92ae29d7c4ab178b8e0375735b9
   step: drained
@@ -223,7 +223,7 @@ state:
   since:
     changed: "2026-05-01T12:02:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -234,4 +234,4 @@ state:
   - ReferenceGrant/lab/serving-chat-d0cfe8
   renderer: 1
   installation: test
-seal: 28acb407ebd4c980b7bf774281de5527b119c01f049d3fe4ed7c639121fc9679
+seal: 2cbd21e8b74f12484b0c9313c67d08bcebeae23522c446bcec418f0ad240fd3c

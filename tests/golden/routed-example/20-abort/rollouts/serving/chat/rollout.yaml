@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 17-e46081e10b
+fence: 17-961be80875
 approved: null
 state:
   format: 8
@@ -219,7 +219,7 @@ state:
     changed: "2026-05-01T12:00:00Z"
     drain: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -245,4 +245,4 @@ state:
       - spec
       - containers
       - image
-seal: 480ab43107f4b76280784b2075559a66bbf0d66ab4988ebaa53cc023f1ef81ca
+seal: 9310f3ad3fb83f370b59e88937c2a3ec5170b9e3160ae2e99db300a52aaca268

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 19-3377641917
+fence: 19-0e27e37cc7
 approved:
   attempt: 2
-  base: 17-e46081e10b
+  base: 17-961be80875
   revision: rf7502c6207
   digest: f7502c6207aa43e9ff8eccde48b1c560737b1edfd8673e7ab0da75a2ee006657
   step: drained
@@ -225,7 +225,7 @@ state:
   since:
     changed: "2026-05-01T12:02:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r964c4a20c3
   - ControllerRevision/chat-rf7502c6207
@@ -251,4 +251,4 @@ state:
       - spec
       - containers
       - image
-seal: 4de75c941a9ed0b58bf4e46d5d25f26068e5403814a2d390fe4041938926067f
+seal: 27ed48d63c62a8ab602d7d67c7a54c9f223be6f7f7a30d31633997604fe4f270

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 2-ba55e6046e
+fence: 2-e49a81fc99
 approved: null
 state:
   format: 8
@@ -70,11 +70,11 @@ state:
   published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7758008b6cd0183e7628d1eba0d767d90d68747435e1a4ace1e109d8294d48c7
+seal: a7fadcdc3cc5c92d3abd197b0b0e80907aeeccd6f2a13d90f2f81a10fae10a42

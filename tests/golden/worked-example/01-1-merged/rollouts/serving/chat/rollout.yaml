@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 3-03afd3e48f
+fence: 3-1be33938ab
 approved:
   attempt: 1
-  base: 2-ba55e6046e
+  base: 2-e49a81fc99
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: "1"
@@ -78,11 +78,11 @@ state:
   published: {}
   since:
     changed: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 7758008b6cd0183e7628d1eba0d767d90d68747435e1a4ace1e109d8294d48c7
+seal: a7fadcdc3cc5c92d3abd197b0b0e80907aeeccd6f2a13d90f2f81a10fae10a42

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 5-98f4dd782a
+fence: 5-5415885787
 approved:
   attempt: 1
-  base: 4-3d8a9135b6
+  base: 4-3ed1bacf6c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -83,11 +83,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: eef5262f5e89f6d16e4aaa81a2104c0e9778868c11ecc6cec22d9ed19b269150
+seal: c72b2dc12b2d03f787535452c02bec75b8f3e7e89a61b3c5918e98e2db5b1d3b

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-c9d8babcc1
+fence: 7-558ad27d23
 approved:
   attempt: 1
-  base: 6-2c8611ed3f
+  base: 6-0c708de813
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -83,11 +83,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 95859119efdced505c68c1a1f47354868c7ad429995ecaa83b32778a9ee4029e
+seal: bb0034a3a7fc776887a589ff09a1957281add863e10515587bf691898adee5a4

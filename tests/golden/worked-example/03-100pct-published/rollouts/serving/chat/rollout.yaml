@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-0e04c47de8
+fence: 8-834c4df52c
 approved:
   attempt: 1
-  base: 6-2c8611ed3f
+  base: 6-0c708de813
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -83,11 +83,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 9e208f10544712d9dc7d806825b749373fed428b96e3cfccb4f2295c250f3d35
+seal: 1da56d86bc1a65767793618bc866d4975e301d8d3c681570771ff1ee6923c859

@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-3839041777
+fence: 7-8ee4d773e8
 approved: null
 state:
   format: 8
@@ -79,7 +79,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
@@ -101,4 +101,4 @@ state:
       - spec
       - containers
       - image
-seal: 624f0a9a79a1bd39b5f6afd26da42c935cb585da9dabd4fb4f9820033b35ac23
+seal: a2619f9ee6813ea38be7e0b0d95d1232ad0ae7492e79d9d4b4dd9ebeed322d1d

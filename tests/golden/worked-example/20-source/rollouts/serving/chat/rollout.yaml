@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-bb47d24bc4
+fence: 7-a4d632daa9
 approved: null
 state:
   format: 8
@@ -73,11 +73,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: d6839a437fb09032f955cb49d22e5f8e7219d16cb9659b1adf17edc6d7998cc2
+seal: 26e4fca64459924ad8cd5de4ba4b71ec17b00e3e51b377bce629379144f60cb9

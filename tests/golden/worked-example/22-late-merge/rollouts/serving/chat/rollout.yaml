@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 8-77c7998e4f
+fence: 8-bc364801ad
 approved: null
 state:
   format: 8
@@ -73,11 +73,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 475581222c86e36804c7366e3a8b87c442b076772d7ec66327c9c54ded1a276a
+seal: bb07114956ed1d7f3b5c58477a8c336bd4e6a58859f612b477eb469e71686990

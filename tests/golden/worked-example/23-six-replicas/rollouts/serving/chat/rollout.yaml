@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-28282ac132
+fence: 7-8dff7f84e1
 approved:
   attempt: 1
-  base: 4-3d8a9135b6
+  base: 4-3ed1bacf6c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -83,11 +83,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 4e412e4b5bc3ff56ee6f5631a2aef6fc6970e92ff2a1f508746cb8f9ef62ede0
+seal: ab6e63f5db072691866755730e0fc8d7f6b47d0de628b166296916e9d90a9abc

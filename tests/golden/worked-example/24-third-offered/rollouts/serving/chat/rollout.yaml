@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-62fcecf1f7
+fence: 7-0e0a608a06
 approved: null
 state:
   format: 8
@@ -74,7 +74,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-r8420dd9873
@@ -82,4 +82,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: 01f539a0dfe49fdcb9ecddef3c407fdc95138f0725b04cfcb1febf59cd077368
+seal: 7cd6899f3687fea21155aac7d15b458d2a8004425429909495bff74fcb33ace0

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 9-0a0e471c02
+fence: 9-b631f1ac2e
 approved:
   attempt: 2
-  base: 7-62fcecf1f7
+  base: 7-0e0a608a06
   revision: r8420dd9873
   digest: 8420dd9873f929f9f22cd48531dfadf00c3fa048738563fb1f4dfd2670e33e53
   step: 50pct
@@ -83,7 +83,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-r8420dd9873
@@ -91,4 +91,4 @@ state:
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: b0bd3d91c2b2d92d7d1ae2b725a6c2fc2f5615e3c7df22c91e340763195ab39a
+seal: e5ce7b2644c293e133c442273b7b10077d20830c9a187f95c4c2e3e6c1cee82a

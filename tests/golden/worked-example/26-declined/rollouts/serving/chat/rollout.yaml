@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-107d2253a0
+fence: 7-538ded061b
 approved:
   attempt: 1
-  base: 4-3d8a9135b6
+  base: 4-3ed1bacf6c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 50pct
@@ -89,11 +89,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: a34122221ecb0220a20a7c23d6d498a604bc76f0e193a87a87e81b3b71534b4d
+seal: 010b2daf73193e2f10ea249463f5948c33b33c5d8b431cd5a6004e08865ab7de

@@ -3,10 +3,10 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-8d641f50ff
+fence: 7-c46dfcb145
 approved:
   attempt: 1
-  base: 4-3d8a9135b6
+  base: 4-3ed1bacf6c
   revision: r7ed98bca66
   digest: 7ed98bca6652c8f7c4fdc90c82563e2773c6806604fb798ee8af3f62191e4ba8
   step: 100pct
@@ -83,11 +83,11 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
   - ModelServing/chat
   renderer: 1
   installation: test
-seal: f83a08d0730333a82981bd51ad15b38f91d9603856bd11fbfbe95807ae077ede
+seal: af1bbf00703222d14f2610626005c675667c960dffa5d672f67f93e7fe63c701

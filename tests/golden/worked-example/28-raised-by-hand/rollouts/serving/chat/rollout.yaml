@@ -3,7 +3,7 @@ kind: Rollout
 metadata:
   name: chat
   namespace: serving
-fence: 7-95fcfdd839
+fence: 7-cb25f04c3a
 approved: null
 state:
   format: 8
@@ -79,7 +79,7 @@ state:
   since:
     changed: "2026-05-01T12:00:00Z"
     proven: "2026-05-01T12:00:00Z"
-  controller: main
+  controller: v1.1
   inventory:
   - ControllerRevision/chat-r7ed98bca66
   - ControllerRevision/chat-rb35e033c1a
@@ -101,4 +101,4 @@ state:
       - spec
       - containers
       - image
-seal: a7e570106672d20df7d216dba7fbb0fe31ee3b22b7a830258545b91f8143ef7b
+seal: aa753fd7900b2e05880713daca6038a93b430962ac1c2b99bb8a1c947eeefd3b
