@@ -1,6 +1,7 @@
 """A rollout that an earlier release started continues, restarts no pod, and loses no approval."""
 
 import os
+import re
 from datetime import timedelta
 
 import pytest
@@ -70,8 +71,9 @@ def expected_specs(snapshot, stage, commit):
     if lost_role_limit(snapshot):
         (spec,) = specs.values()
         spec["template"]["roles"][1]["maxUnavailable"] = 1
-    if (str(snapshot), commit) == ("19c8bc9-traffic-abort-gate-drained", snapshot.merged):
-        # This release ignored `kthena: v1.1`, under which an abort ends without a partition.
+    is_first_abort = re.fullmatch("19c8bc9-traffic(-default)?-abort-gate-drained", str(snapshot))
+    if is_first_abort and commit == snapshot.merged:
+        # This release planned for an unreleased Kthena. On the real ones, an abort drops the partition.
         del specs["rollouts/serving/chat/capacity/modelserving.yaml"]["rolloutStrategy"]
     if (snapshot.scenario, snapshot.name) == ("graph-traffic", "first-gate-attach") and commit != "main":
         # The route is new, so its rule gets today's name.
