@@ -74,17 +74,6 @@ def test_an_unreachable_cluster_is_a_single_finding(groups: Stage) -> None:
     assert failed_checks(groups).keys() == {"cluster"}
 
 
-def test_parking_protects_from_an_upgrade_only_when_it_is_applied(groups: Stage) -> None:
-    groups.until("Stable")
-    groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
-    groups.once()
-    assert (
-        "wait until the cluster has applied that" in groups.typed("doctor", "upgrade", "--kthena", "v1.1").out
-    )
-    groups.sync()
-    assert groups.typed("doctor", "upgrade", "--kthena", "v1.1").code == 0
-
-
 def test_pod_proxy_in_every_namespace_is_a_warning(canary: Stage) -> None:
     def warns() -> bool:
         return "kubectl delete clusterrolebinding" in canary.typed("doctor", "-o", "json").out

@@ -101,14 +101,8 @@ def _predict_for_workload(
         if isinstance(live, Unreadable):
             raise ClusterUnavailable(live.why)
         impact = predict(kind, live or published)
-        # Adjust the advice if a rollout is in progress, or if only the live object would restart, which means
-        # that the published one has not been applied yet.
         if impact.restarts != "no" and file.state.candidate is not None:
             impact = replace(impact, advice=f"finish or abort its rollout; {impact.advice}")
-        elif impact.restarts != "no" and predict(kind, published).restarts == "no":
-            impact = replace(
-                impact, advice="it is parked on the output branch: wait until the cluster has applied that"
-            )
         if (
             upgraded
             and upgraded.under(file.state.strategy).guarantees(file.state.accepted.controls).needs_pod_history

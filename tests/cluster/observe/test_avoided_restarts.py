@@ -5,22 +5,25 @@ server.
 import json
 import secrets
 from datetime import datetime, timedelta
-from pathlib import Path
 from typing import Any
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
+from gitops_rollout.workloads.modelserving.observation.observer import ServingObserver
 from gitops_rollout.workloads.registry import kind_named
 from tests.cli.shell import create_team
 from tests.cluster.support.stage import Stage
 from tests.reconcile.support.specs import serving
-from tests.servers.api_server import ApiServer
+from tests.servers.kthena import KthenaPlayer
 
 GPU = "            resources: {limits: {nvidia.com/gpu: 2}}\n"
 
 
-def test_avoided_gpu_minutes_use_the_observed_startup_time(server: ApiServer, tmp_path: Path) -> None:
+def test_avoided_gpu_minutes_use_the_observed_startup_time(server, tmp_path, monkeypatch):
+    # Only v1.0 restarts pods for a spelling, and the server may have the CRD of v1.1.
+    monkeypatch.setattr(ServingObserver, "versions", lambda *_: ())
     namespace, kind = f"spared-{secrets.token_hex(4)}", kind_named("ms")
     assert kind is not None
     server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
@@ -38,7 +41,7 @@ def test_avoided_gpu_minutes_use_the_observed_startup_time(server: ApiServer, tm
     pipeline: Any = {
         "source": {"url": str(team.source)},
         "output": {"url": str(team.output)},
-        "kthena": "v1.1",
+        "kthena": "v1.0",
         "cluster": {"context": "test", "kubeconfig": str(tmp_path / "kubeconfig"), "observe": False},
     }
     settings: Any = {"cache": str(tmp_path / "cache"), "listen": "127.0.0.1:0", "pipelines": [pipeline]}
@@ -53,6 +56,7 @@ def test_avoided_gpu_minutes_use_the_observed_startup_time(server: ApiServer, tm
 
 
 def test_restarts_that_parking_avoids_in_an_upgrade_are_counted_once(groups: Stage) -> None:
+    groups.players = [KthenaPlayer(groups.server, groups.namespace, "chat", Kthena.V1_0)]  # it rehashes
     groups.change("\nspec:\n", "\nspec:\n  parking: true\n", "policy.yaml")
     groups.until("Stable")
     jobs, counted = (

@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.json_values import at
 from gitops_rollout.planner import plan
 from gitops_rollout.planner.state import migrations
@@ -9,6 +10,7 @@ from gitops_rollout.planner.state.inherited import Inherited
 from gitops_rollout.reconcile.report.workload_status import status_of
 from tests import gitrepo
 from tests.cluster.support.stage import KthenaPlayers
+from tests.servers.kthena import KthenaPlayer
 
 OLD, NEW = "0.10.1", "0.10.2"
 IMAGE = "registry.example.com/vllm:{}"
@@ -45,7 +47,8 @@ def test_new_workload_is_parked_once_its_revision_is_recorded(groups):
     assert (groups.images(), partition(groups)) == ({IMAGE.format(NEW): 4}, "100%")
 
 
-def test_first_gate_waits_for_an_unrecorded_revision_until_the_remedy_is_applied(groups):
+def test_first_gate_waits_until_the_revision_that_v1_0_has_not_recorded_exists(groups):
+    groups.players = [KthenaPlayer(groups.server, groups.namespace, "chat", Kthena.V1_0)]
     groups.change(
         "  replicas: 4\n",
         "  replicas: 4\n  rolloutStrategy: {rollingUpdateConfiguration: {partition: 100%}}\n",
@@ -53,8 +56,10 @@ def test_first_gate_waits_for_an_unrecorded_revision_until_the_remedy_is_applied
     groups.until("Stable")
     groups.change("{partition: 100%}", "{}")
     groups.change(OLD, NEW)
-    groups.until("WaitingForProof", merges=0)
-    assert "is not recorded" in status_of(groups.turn()).message
+    groups.until("Closed", merges=0)
+    report = groups.turn()
+    assert "ControllerRevision is missing" in status_of(report).message
+    assert any("is not recorded" in finding.description for finding in report.seen.findings.values())
     assert not groups.gates()
 
     scale(groups, 4, 5)
@@ -83,10 +88,12 @@ def test_parked_rollback_uncovers_a_lost_group_that_returned_as_the_candidate(gr
     groups.until("Stable")
     groups.change(OLD, NEW)
     groups.until("WaitingForGate", merges=2)
+    controller = groups.player.controller
+    candidate = controller.groups[3].revision
     groups.run_command("abort")
     groups.sync()
     groups.player.tick()
-    controller = groups.player.controller
+    controller.current = candidate  # as after a scale-down that left only the candidate's groups
     controller.die(controller.groups[1].uid)
     groups.player.settle()
     assert groups.protected() == {IMAGE.format(OLD), IMAGE.format(NEW)}

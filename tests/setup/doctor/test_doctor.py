@@ -52,11 +52,9 @@ def run_doctor_upgrade(team: Team, *words: str) -> tuple[int, str, int, str]:
 @pytest.mark.parametrize(
     ("old", "new", "outcome", "advice"),
     [
-        ("v1.0", "main", (4, "yes", 4), "`partition: 100%` in its spec"),
-        ("main", "main", (4, "maybe", 4), "`parking: true`"),
         ("v0.4", "v1.0", (4, "maybe", 4), "parking is not known to prevent restarts"),
         ("v1.0", "v1.0.0", (0, "no", 0), "runs already"),
-        ("main", "proposal", (0, "no", 0), "by meaning"),
+        ("v1.0", "v1.1", (0, "no", 0), "by meaning"),
     ],
 )
 def test_an_upgrade_is_judged_by_both_versions(
@@ -66,12 +64,12 @@ def test_an_upgrade_is_judged_by_both_versions(
     assert (assessment[:3], advice in assessment[3]) == (outcome, True)
 
 
-def test_in_mid_rollout_an_upgrade_restarts_what_no_partition_protects(stable: Team) -> None:
+def test_in_mid_rollout_the_advice_is_to_end_it_first(stable: Team) -> None:
     stable.commit({"chat.yaml": serving(image="engine:2", policy="steps")})
     stable("once")
     stable("gate", "approve", "ms/chat", "-n", "serving")
-    *_, pods, advice = run_doctor_upgrade(stable, "--kthena", "v1.1")
-    assert (pods, advice.startswith("finish or abort")) == (1, True)
+    *_, pods, advice = run_doctor_upgrade(stable, "--from", "v0.4", "--kthena", "v1.0")
+    assert (pods, advice.startswith("finish or abort")) == (4, True)
 
 
 def test_dynamo_upgrade_is_reported_as_a_possible_restart(team: Team) -> None:
