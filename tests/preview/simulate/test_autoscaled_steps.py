@@ -156,5 +156,8 @@ def test_an_empty_step_of_the_previous_release_restarts_no_pod(monkeypatch):
     member.wake()
     fleet.run(hours=1)
     assert (member.world.snapshot.state, member.world.meter.model_loads) == (before, 0)
-    assert_finishes(fleet, member, loads=2)
+    fleet.run(hours=24)
+    # That release has already opened the next gate, and an upgrade withdraws none.
+    assert [violation[2] for violation in fleet.violations] == ["step-is-served"]
+    assert (member.is_updated, member.world.meter.model_loads) == (True, 2)
     assert list_merges(member) == ["25pct", "100pct"]

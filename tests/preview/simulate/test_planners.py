@@ -8,7 +8,6 @@ import pytest
 from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType
 from gitops_rollout.planner.strategies import planned_counts
-from gitops_rollout.preview.simulate import engine
 from gitops_rollout.preview.simulate.actors.observer import observe_world
 from gitops_rollout.preview.simulate.cluster.controller_counts import list_adapted, read_applied
 from gitops_rollout.preview.simulate.faults import Faults
@@ -38,6 +37,7 @@ from tests.preview.simulate.support.planners import (
     run_until,
     settle_at,
 )
+from tests.preview.simulate.support.polling import poll_rarely
 
 pytestmark = pytest.mark.slow
 
@@ -46,7 +46,7 @@ FROM_CLUSTER = f"{CLUSTER}  replicasFrom: Cluster\n"
 
 @pytest.fixture(autouse=True)
 def _poll_rarely(monkeypatch):
-    monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=5))
+    poll_rarely(monkeypatch, timedelta(minutes=5))
 
 
 def limited(capacity):

@@ -8,7 +8,6 @@ from itertools import cycle
 import pytest
 import yaml
 
-from gitops_rollout.preview.simulate import engine
 from gitops_rollout.preview.simulate.faults import Faults
 from gitops_rollout.workloads.dynamograph.planner import planned_components
 from tests.drawn import LONG
@@ -17,6 +16,7 @@ from tests.preview.simulate.support.abort_sweep import start_abort
 from tests.preview.simulate.support.full_cluster import DOWNTIME, assert_ends_on, prepare
 from tests.preview.simulate.support.graph_runs import CLUSTER
 from tests.preview.simulate.support.planners import POLICY, settle_at
+from tests.preview.simulate.support.polling import poll_rarely
 from tests.preview.simulate.support.real_workloads import (
     build_source,
     propose_canary,
@@ -39,8 +39,7 @@ PLANNED = "dgd/examples__backends__sglang__deploy__disagg_planner.yaml:0"
 
 @pytest.fixture(autouse=True)
 def _poll_rarely(monkeypatch):
-    """Most passes would only find that the model still loads."""
-    monkeypatch.setattr(engine, "POLL_INTERVAL", timedelta(minutes=20))
+    poll_rarely(monkeypatch, timedelta(minutes=20))
 
 
 def measure_workers(source):

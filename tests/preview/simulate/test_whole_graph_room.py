@@ -63,7 +63,7 @@ def plan_update(replicas, *, changed="Decode", metadata=None, spec=None, pod=Non
         (4, {"spec": {UNAVAILABLE: "0", SURGE: "10%"}, "changed": "Frontend"}, {}),
         (2, {"metadata": GROVE, "pod": RECREATE}, {"Prefill": 1, "Decode": 1}),
         (4, {"metadata": GROVE | {"nvidia.com/grove-update-strategy": "OnDelete"}}, {}),
-        (4, {"metadata": {"nvidia.com/enable-grove": "false"}, "nodes": 2}, {}),
+        (4, {"metadata": {"nvidia.com/enable-grove": "false"}, "nodes": 2}, {"Decode": 1}),
         (2, {"nodes": 2}, {"Prefill": 1, "Decode": 1}),
     ],
 )

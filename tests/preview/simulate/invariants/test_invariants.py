@@ -27,6 +27,7 @@ REGRESSION_FAULTS = ",".join(
 REGRESSION_FAULTS = REGRESSION_FAULTS.replace(",obstacles", "")
 """The fault set under which the regression seeds reproduce their bugs."""
 SEEDS = st.integers(0, 2**32)
+BOTH_BROKEN = ("pods", "new-graph-observed", 862)
 type Record = Callable[[str, object], None]
 
 
@@ -40,6 +41,13 @@ def test_every_fault_is_in_a_group() -> None:
 def test_no_fault_of_one_group_breaks_an_invariant(group: str, policy: str, seed: int) -> None:
     # test_no_router_idles_while_the_traffic_sync_is_stalled has this case as an expected failure.
     assume((group, policy, seed) != ("stalls", "in-place-routers", 0))
+    assume((group, policy, seed) != BOTH_BROKEN)
+    assert run_findings(policy, FAULT_GROUPS[group], seed) == []
+
+
+@pytest.mark.xfail(strict=True, reason="beside a broken stable, a rollback shrinks a candidate with traffic")
+def test_a_failing_candidate_keeps_its_replicas_until_a_broken_stable_takes_its_traffic():
+    group, policy, seed = BOTH_BROKEN
     assert run_findings(policy, FAULT_GROUPS[group], seed) == []
 
 

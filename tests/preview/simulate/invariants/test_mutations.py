@@ -10,7 +10,6 @@ from gitops_rollout.planner.abort import publish as abort_steps
 from gitops_rollout.planner.phases import timing
 from gitops_rollout.planner.phases.observation import checks
 from gitops_rollout.planner.phases.output_branch import merges
-from gitops_rollout.planner.state import builder
 from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.model import Routed
 from gitops_rollout.planner.strategies.in_place_update import next_gate, partition
@@ -129,9 +128,9 @@ MUTATIONS = {
         "no object is removed while it has prune protection",
     ),
     "the drain is skipped": Mutation(
-        builder,
-        "write_abort",
-        lambda real: lambda state, value: real(state, replace(value, since=None)),
+        abort_steps,
+        "with_abort",
+        lambda real: lambda draft, value: real(draft, replace(value, since=None)),
         "a commit changes the workload or its route, never both",
         faults="lag,changes,orders",
     ),

@@ -8,10 +8,10 @@ from gitops_rollout.output.render import workload
 from gitops_rollout.planner import transitions
 from gitops_rollout.planner.abort import machine as abort
 from gitops_rollout.planner.abort import observe as observe_abort
+from gitops_rollout.planner.abort import publish as publish_abort
 from gitops_rollout.planner.abort import shutdown, waits
 from gitops_rollout.planner.allocation import limits, publish
 from gitops_rollout.planner.phases.observation import advance
-from gitops_rollout.planner.state import builder
 from gitops_rollout.planner.state.facts import Answer, FactType, Observation
 from gitops_rollout.planner.transitions import Transition
 from gitops_rollout.workloads.dynamograph.rendering import parallel as parallel_graphs
@@ -127,9 +127,9 @@ GRAPH_MUTATIONS = {
         seed=5,
     ),
     "nobody waits for requests that are in flight": Mutation(
-        builder,
-        "write_abort",
-        lambda real: lambda state, value: real(state, replace(value, since=None)),
+        publish_abort,
+        "with_abort",
+        lambda real: lambda draft, value: real(draft, replace(value, since=None)),
         "a graph keeps the replicas that its traffic needs",
         policy="new-graph",
         faults="changes,orders",

@@ -172,10 +172,7 @@ def state_key(world: World, *, all_vetoes: bool = True) -> tuple[object, ...]:
     open_ = tuple(sorted(gate.approval.step for gate in gates))
     mergeable = tuple(map(world.users.mergeable, gates))
     programmed, controller = world.gateway.programmed_route, world.controller
-    status_is_reliable = getattr(getattr(controller, "version", None), "status_true", False)
-    remembered = (
-        [] if status_is_reliable else [getattr(controller, name, None) for name in ("status", "recorded")]
-    )
+    remembered = [getattr(controller, name, None) for name in ("status", "recorded")]
     return (
         str(world.source_state),
         _describe_head(head, all_vetoes=all_vetoes) if head is not None else "",
@@ -187,8 +184,16 @@ def state_key(world: World, *, all_vetoes: bool = True) -> tuple[object, ...]:
         _without_seq(programmed) if programmed is not None else "",
         world.gateway.in_flight,
         world.gateway.draining,
-        repr(replace(world.monitor.ledger, highest_seq=0, merged_steps=frozenset())),  # they name attempts
+        _describe_ledger(world),
     )
+
+
+def _describe_ledger(world: World) -> tuple[str, frozenset[str | None]]:
+    """Leave out the numbers of attempts, and what is known of those that have ended."""
+    ledger, state = world.monitor.ledger, world.snapshot.state
+    attempt = state.attempt if state is not None and state.candidate else None
+    served = frozenset(step for number, step in ledger.served_steps if number == attempt)
+    return repr(replace(ledger, highest_seq=0, merged_steps=frozenset(), served_steps=frozenset())), served
 
 
 def _describe_head(head: PublishedCommit, *, all_vetoes: bool = True) -> tuple[str, str, bool]:

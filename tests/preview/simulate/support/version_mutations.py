@@ -2,18 +2,27 @@
 catch it.
 """
 
+from datetime import timedelta
 from typing import Any
+from unittest.mock import patch
 
 from gitops_rollout.output.own_commits import OwnCommits
 from gitops_rollout.planner import transitions
 from gitops_rollout.planner.abort import shutdown
 from gitops_rollout.planner.allocation import limits
 from gitops_rollout.planner.state.facts import FactType
+from gitops_rollout.planner.strategies import empty_steps
 from gitops_rollout.planner.strategies.in_place_update import scaling
 from gitops_rollout.planner.strategies.parallel import lifecycle, next_gate
+from gitops_rollout.preview.simulate.faults import Faults
+from gitops_rollout.preview.simulate.source import AFTER
 from gitops_rollout.workloads.modelserving import guarantees
 from gitops_rollout.workloads.modelserving.revision import controls
-from tests.preview.simulate.support.mutations import Mutation
+from tests.preview.simulate.judge.runs import prepare_simulation
+from tests.preview.simulate.support.kthena_v1_1 import source
+from tests.preview.simulate.support.mistake_sweep import finish
+from tests.preview.simulate.support.mutations import SENTENCES, Mutation
+from tests.preview.simulate.support.policies import QUICK
 
 _ENDS = "every rollout ends once faults stop and its gates are merged"
 _ON_STABLE = "replicas added during a rollout start on stable"
@@ -29,7 +38,26 @@ def _gone_at_once(_real: Any) -> Any:
     return taken_back
 
 
+def _scale_the_loading_canary_away(_policy):
+    policy = f"{QUICK}  proof: Cluster\n  gate: Automatic\n"
+    simulation = prepare_simulation(source(policy=policy), Faults(), load_time=timedelta(minutes=5))
+    next(each for each in simulation.snapshots() if each.state and each.count(each.state.candidate).existing)
+    world = simulation.world
+    world.source_state = world.source.state(AFTER, 3)
+    # The observer is a second line of defence: it reports that such a step has no pods.
+    with patch.object(empty_steps, "list_uncovered", lambda *_: frozenset()):
+        return finish(world)
+
+
 VERSION_MUTATIONS = {
+    "a step without pods counts as proven": Mutation(
+        empty_steps,
+        "_add_vacated",
+        lambda _real: lambda draft, _names: draft,
+        SENTENCES["step-is-served"],
+        policy="plain",
+        script=_scale_the_loading_canary_away,
+    ),
     "every folder counts as left by us": Mutation(
         OwnCommits,
         "is_untouched",
