@@ -10,7 +10,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from gitops_rollout.api.json_values import Json, Object, mapping
-from gitops_rollout.api.semantics.go_types import TypeRef
+from gitops_rollout.api.semantics.go_types import ADDED_FIELDS, TypeRef
 from gitops_rollout.workloads.modelserving.schema import OBJECT, ROLE, crd_schema, type_table
 from tests.workloads.crd_defaults import with_random_defaults
 
@@ -106,6 +106,8 @@ def _struct(draw: st.DrawFn, value: Object, name: str) -> Object:
 
 
 def _may_add(struct: str, field: str) -> bool:
+    if any(field in added.get(struct, ()) for added in ADDED_FIELDS.values()):
+        return False  # Kthena's CRD may not have it yet
     # `respelled` handles the object's metadata. An added env list could get Kthena's variables.
     return not struct.startswith("meta.") and field not in (
         "apiVersion",

@@ -3,7 +3,7 @@
 from copy import deepcopy
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from gitops_rollout.api.impact import Verdict
@@ -14,7 +14,7 @@ from gitops_rollout.workloads.modelserving.observation.observer import read_live
 from gitops_rollout.workloads.modelserving.revision.canonical_form import source_text
 from gitops_rollout.workloads.rendering.injection import Injection
 from tests.respell import respelled
-from tests.workloads.modelserving.manifests import KIND, accepted
+from tests.workloads.modelserving.manifests import KIND, accepted, checked
 from tests.workloads.modelserving.strategies import servings
 
 pytestmark = pytest.mark.slow
@@ -61,6 +61,7 @@ def test_rendering_twice_or_from_reordered_roles_gives_one_revision(value: Objec
 def test_scaling_or_moving_a_partition_makes_no_revision(value: Object, replicas: int) -> None:
     spec, scaled = accepted(value), deepcopy(value)
     mapping(scaled["spec"])["replicas"] = replicas
+    assume(checked(scaled).spec is not None)  # a partition may exceed the new count
     assert accepted(scaled).text == spec.text
 
 
@@ -90,7 +91,7 @@ def test_live_object_has_the_revision_that_was_published(value: Object) -> None:
 @given(value=servings(), wanted=st.integers(0, 9))
 def test_a_rendered_partition_reads_back(value: Object, wanted: int) -> None:
     spec = accepted(value)
-    thresholds = dict.fromkeys(KIND.counts(spec.controls), wanted)
+    thresholds = {name: min(wanted, count) for name, count in KIND.counts(spec.controls).items()}
     rendered = KIND.render(spec.text, spec.controls, PLAIN, thresholds)
     assert KIND.read_partition(rendered, spec.controls) == thresholds
 

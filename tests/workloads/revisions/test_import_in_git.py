@@ -5,6 +5,7 @@ A number in a test's name is the prefix of a case's folder in the shared test da
 
 import pytest
 
+from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.api.errors import Refused
 from gitops_rollout.api.impact import Verdict
 from tests.reconcile.support.specs import serving
@@ -23,6 +24,7 @@ def commit_plugin_config(world: World, number: int) -> None:
 
 @pytest.fixture
 def imported(world: World) -> World:
+    world.configure(kthena=Kthena.V1_0)  # v1.1 lets no plugin change
     commit_plugin_config(world, 1)
     world.settle()
     world.poll(import_command(OLD))
