@@ -26,6 +26,8 @@ LINK = "https://ci.example.com/runs/" + "7" * 250
 def prepared(tmp_path_factory):
     team = create_team(tmp_path_factory.mktemp("evaluation"))
     team.copy(EXAMPLE / "specs")
+    label = "  adopt: {revisionLabel: {key: modelserving.volcano.sh/revision, value: 6d8f9b7c5}}\n"
+    team.commit({"rollout.yaml": (EXAMPLE / "specs/rollout.yaml").read_text() + label})  # it has no cluster
     team.settle()
     team.commit({"chat.yaml": (EXAMPLE / "specs/chat.yaml").read_text().replace("0.10.1", "0.10.2")})
     team.settle()
