@@ -111,7 +111,7 @@ class ReportStore:
     def save(self, key: WorkloadKey, entry: _Entry) -> None:
         """Store an entry, unless it would not be read back exactly as it is."""
         try:
-            stored = _entry_adapter().dump_json(entry, exclude_defaults=True, warnings=False)
+            stored = _entry_adapter().dump_json(entry, exclude_defaults=True, by_alias=True, warnings=False)
             if _parse_entry(stored) == entry:
                 self.cache.put(f"{_PREFIX}/{key}", stored)
         except ValueError:
