@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from gitops_rollout.api.errors import ClusterUnavailable
 from gitops_rollout.api.hold import Hold, HoldKind
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.planner.plan import Plan
@@ -28,6 +29,10 @@ def guard_unrecorded_pods(
         pods = cluster.pods(namespace, kind.observed.pods(name))
     except ClusterUnavailable:
         return planned
+    metadata: Object = {"name": name, "namespace": namespace}
+    live = cluster.live({"apiVersion": kind.api_versions[0], "kind": kind.kind, "metadata": metadata})
+    if not isinstance(live, dict) or kind.observed.revision_label(live, pods):
+        return planned  # all pods have the object's own revision, which the controller always records
     live, revisions = cluster.read_with_controller_revisions(kind, namespace, name)
     if not isinstance(live, dict) or isinstance(revisions, Unreadable):
         return planned

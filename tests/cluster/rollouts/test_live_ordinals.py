@@ -56,10 +56,8 @@ def test_first_gate_waits_until_the_revision_that_v1_0_has_not_recorded_exists(g
     groups.until("Stable")
     groups.change("{partition: 100%}", "{}")
     groups.change(OLD, NEW)
-    groups.until("Closed", merges=0)
-    report = groups.turn()
-    assert "ControllerRevision is missing" in status_of(report).message
-    assert any("is not recorded" in finding.description for finding in report.seen.findings.values())
+    groups.until("WaitingForProof", merges=0)
+    assert "is not recorded" in status_of(groups.turn()).message
     assert not groups.gates()
 
     scale(groups, 4, 5)

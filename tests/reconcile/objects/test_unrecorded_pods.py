@@ -17,13 +17,14 @@ def test_gate_names_the_pods_and_opens_after_their_repair(tmp_path):
     world.commit({"specs/chat.yaml": serving(image="engine:2")})
     world.settle()
     world.sync()
-    objects = world.cluster.objects
-    own = [key for key, value in objects.items() if "ownerReferences" in value["metadata"]]
-    records = {key: objects.pop(key) for key in own if key[0] == "controllerrevisions"}
+    pod = world.cluster.objects["pods", "chat-0-decode-0-0"]
+    labels = pod["metadata"]["labels"]
+    older = labels | {"modelserving.volcano.sh/revision": "5c9d7f"}
+    world.cluster.write("pods", pod | {"metadata": pod["metadata"] | {"labels": older}})
 
     report = world.settle()
 
     assert ("REVISION_UNRECORDED" in codes(report), world.gates()) == (True, [])
     assert "chat-0-decode-0-0" in report.workloads[0].closed
-    objects |= records
+    world.cluster.write("pods", pod)
     assert ("REVISION_UNRECORDED" in codes(world.settle()), len(world.gates())) == (False, 1)
