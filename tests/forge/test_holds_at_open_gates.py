@@ -9,6 +9,7 @@ import yaml
 from gitops_rollout.api.pull_request import PullRequestState
 from tests import gitrepo
 from tests.abort.installation import Installation
+from tests.cluster.conftest import groups as groups  # noqa: PLC0414  # a fixture
 from tests.cluster.support.stage import KthenaPlayers
 from tests.forge.support.fake_testbeds import on_github
 from tests.servers.kthena import MERGE, KthenaPlayer

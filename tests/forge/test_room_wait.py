@@ -12,6 +12,7 @@ from gitops_rollout.service.dashboard.rows import build_row
 from gitops_rollout.service.metrics.workload_metrics import workload_metrics_of
 from tests import gitrepo
 from tests.abort.installation import Installation
+from tests.cluster.conftest import canary as canary  # noqa: PLC0414  # a fixture
 from tests.cluster.support.stage import KthenaPlayers
 from tests.drawn import LONG
 from tests.forge.support.fake_testbeds import on_github

@@ -16,6 +16,7 @@ from gitops_rollout.workloads.registry import kind_of
 from tests.cli.shell import run
 from tests.cluster.support.installation import service_account_token
 from tests.setup.cluster import create
+from tests.setup.cluster import namespace as namespace  # noqa: PLC0414  # a fixture
 from tests.source.capacity_specs import ENGINE, KINDS, NO_SURGE, on_nodes, workload
 
 pytestmark = pytest.mark.slow

@@ -50,7 +50,7 @@ def test_running_workload_reveals_its_namespace_and_is_adopted(server, user, nam
     (pipeline,) = user.pipelines
     assert (pipeline["defaultNamespace"], pipeline["kthena"], pipeline["cluster"]["context"]) == (
         namespace,
-        "main",
+        "v1.1",
         "test",
     )
     assert "without a restart" in workload["notes"][0]

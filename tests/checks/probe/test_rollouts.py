@@ -17,6 +17,7 @@ from gitops_rollout.service.jobs import ServiceJobs
 from gitops_rollout.service.settings_reload import ActiveSettings
 from tests import gitrepo
 from tests.checks.probe.support import EMBEDS, MARKS
+from tests.cluster.conftest import canary as canary  # noqa: PLC0414  # a fixture
 from tests.cluster.support.stage import KthenaPlayers
 from tests.drawn import LONG
 from tests.servers.api_server import wait_until
