@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
 
+from tests import written_policies
 from tests.drawn import SEED, drawn
 from tests.programs import folder_of
 from tests.selection.plugin import FastTests, ListedTests, Shard, is_long
@@ -82,6 +83,7 @@ def pytest_configure(config: pytest.Config) -> None:
     elif config.option.hypothesis_seed is not None:
         raise pytest.UsageError("set GITOPS_ROLLOUT_SEED instead of --hypothesis-seed")
     _choose_temp_root(config)
+    config.pluginmanager.register(written_policies)
     if config.option.record_durations and not hasattr(config, "workerinput"):
         config.pluginmanager.register(Summary(config.option.record_durations))
     _register_selection(config)

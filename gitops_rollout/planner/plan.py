@@ -105,6 +105,7 @@ PHASES: tuple[Phase, ...] = (
     rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
     record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
+    replica_ownership.release_derived_count,  # leave the count to an autoscaler that has taken it over
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
     update_planned_counts,  # resize a planner's workers for the step, and hand their counts back
     parking.update_parking,  # postpone the parking partition while it would do harm
@@ -181,6 +182,8 @@ class Plan(Progress):
     """Whether the gate waits for a scaling change, which in turn waits for traffic to move."""
     watches_cluster: bool = False
     """Whether a change in the cluster can hold the rollout, whatever its proof."""
+    awaits_count_owner: bool = False
+    """Whether a count is published until an autoscaler takes it over."""
     takes_proven_gate: bool = False
     """Whether `state` results from a gate that was taken without a merge, because the cluster proves it."""
     timers: tuple[datetime, ...] | None = None
@@ -208,7 +211,7 @@ class Plan(Progress):
         is_observed = state.accepted.parsed_policy.proof is Proof.CLUSTER
         if state.has_deadlines or (state.unparked and is_observed) or due_probes(state, lambda: self.gate):
             return True
-        if state.published.groups:
+        if state.published.groups or (is_observed and self.awaits_count_owner):
             return True
         planned = [record for records in state.planned.values() for record in records.values()]
         if any(not record.is_settled or (state.offered and is_observed) for record in planned):
@@ -241,7 +244,9 @@ def plan_initial_state(inputs: PlanInput, spec: Spec, last_seq: int) -> Plan:
     state = State(
         seq=last_seq,
         workload=Identity(inputs.key.kind, publication.uid),
-        accepted=Accepted(inputs.source_commit, controls, shared_copy(policy.to_json())),
+        accepted=Accepted(
+            inputs.source_commit, controls, shared_copy(policy.to_json()), inputs.desired.derivation
+        ),
         stable=publication.revision.id,
         since=Since(format_timestamp(inputs.now)),
         installation=inputs.installation,
@@ -411,6 +416,7 @@ def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
         cleanup_held=gate is not None and cleanup.is_held(inputs, builder, gate),
         stuck=advance.describe_stuck(inputs, builder, gate),
         waits_for_scaling=builder.waits_for_scaling and gate is not None and timing.is_advancing(gate),
+        awaits_count_owner=replica_ownership.is_count_derived(inputs.kind, state),
         takes_proven_gate=builder.takes_proven_gate,
         room=replace(room, awaits_drain=True)
         if room.replaced and is_ready and (missing or is_delayed)

@@ -11,7 +11,7 @@ Terms:
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, partial
 
 from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.policy.strategy import Strategy, is_parallel
@@ -20,8 +20,13 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.phases.source_spec.deletion_guard import NamespacedName, why_deletions_held
 from gitops_rollout.planner.state.inputs import Desired, Presence
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.reconcile.objects.opted_out import find_opted_out
 from gitops_rollout.source.broken.suspects import list_unseen_releases
+from gitops_rollout.source.derivation import between_offers, derive
+from gitops_rollout.source.derivation.between_offers import describe_subject
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.subject import NO_CLUSTER, Subject
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import parse_workload_reference
@@ -78,38 +83,63 @@ class DesiredState:
             for key in sorted(self.published_workloads - present)
         }
 
-    @cached_property
-    def _policy_of(self) -> Callable[[WorkloadKey], MergedPolicy]:
-        """Merge and lint a policy once for both the plan and the warnings that follow it."""
-        return lru_cache(maxsize=1)(partial(self.source.policy, default=self.pipeline.default_policy))
+    def for_workload(self, key: WorkloadKey, state: State | None = None) -> Desired:
+        """Return what the source asks for, with the derived fields that `state` has stored."""
+        return self._look_up(key, partial(between_offers.keep_policy, state=state), state)
 
-    def for_workload(self, key: WorkloadKey) -> Desired:
-        desired = self._look_up(key)
+    def for_new_revision(
+        self, key: WorkloadKey, state: State | None, cluster: ClusterFacts | None
+    ) -> Desired:
+        """Derive the policy anew. `cluster` is None if the pipeline has one, but it cannot be read now."""
+
+        def derive_anew(subject: Subject) -> MergedPolicy:
+            merged = derive.derive_policy(replace(subject, cluster=cluster or NO_CLUSTER)).merged
+            if cluster is None and merged.derivation is not None:
+                return replace(merged, derivation=replace(merged.derivation, basis=""))
+            return merged
+
+        return self._look_up(key, derive_anew, state)
+
+    def _look_up(
+        self, key: WorkloadKey, find_policy: Callable[[Subject], MergedPolicy], state: State | None
+    ) -> Desired:
+        default = self.pipeline.default_policy
+        if key in self.source.specs:
+            desired = self._present(key, find_policy(describe_subject(self.source, key, default, state)))
+        else:
+            desired = self._missing(key)
         if desired.policy is not None:
             return replace(desired, suspended=desired.policy.suspend)
-        return replace(desired, suspended=self.source.is_suspended(key, self.pipeline.default_policy))
+        return replace(desired, suspended=self.source.is_suspended(key, default))
 
-    def _look_up(self, key: WorkloadKey) -> Desired:
+    def _present(self, key: WorkloadKey, merged: MergedPolicy) -> Desired:
+        source = self.source
+        suspects = source.find_suspects(key, self.pipeline.default_policy) if merged.problems else []
+        self._last_merged.clear()
+        self._last_merged[key] = merged
+        return Desired(
+            Presence.PRESENT,
+            source.specs[key],
+            None if merged.problems else merged.policy,
+            merged.problems,
+            freezes=source.policies.freezes,
+            broken_files=tuple(suspect.cause.file for suspect in suspects),
+            other_dynamo_namespaces=self.discovery_scopes
+            if merged.problems or is_parallel(merged.policy.strategy)
+            else frozenset(),
+            derivation=merged.derivation,
+        )
+
+    @cached_property
+    def _last_merged(self) -> dict[WorkloadKey, MergedPolicy]:
+        """Merge and lint a policy once for both the plan and the warnings that follow it."""
+        return {}
+
+    def _missing(self, key: WorkloadKey) -> Desired:
         source = self.source
         if source.repository_error:
             # The source could not be read at all, so nothing is known about the spec.
             return Desired(Presence.UNSEEN)
-        if key in source.specs:
-            merged_policy = self._policy_of(key)
-            suspects = (
-                source.find_suspects(key, self.pipeline.default_policy) if merged_policy.problems else []
-            )
-            return Desired(
-                Presence.PRESENT,
-                source.specs[key],
-                None if merged_policy.problems else merged_policy.policy,
-                merged_policy.problems,
-                freezes=source.policies.freezes,
-                broken_files=tuple(suspect.cause.file for suspect in suspects),
-                other_dynamo_namespaces=self.discovery_scopes
-                if merged_policy.problems or is_parallel(merged_policy.policy.strategy)
-                else frozenset(),
-            )
         if key in source.refused:
             return Desired(Presence.REFUSED, problems=source.refused[key], freezes=source.policies.freezes)
         # The spec is missing. HELD keeps the workload published, and ABSENT lets its deletion begin. It is
@@ -137,7 +167,10 @@ class DesiredState:
             policies.rollout_policies or key in policies.revision_rollouts
         ):
             return ()
-        return self._policy_of(key).warnings
+        merged = self._last_merged.get(key)
+        if merged is not None and (not merged.warnings or (merged.derivation and merged.derivation.complete)):
+            return merged.warnings
+        return self.source.policy(key, self.pipeline.default_policy).warnings
 
 
 def workload_item(key: WorkloadKey) -> NamespacedName:

@@ -63,7 +63,10 @@ def withheld_files(snapshot: Snapshot, decisions: PassDecisions) -> set[str]:
     blocked = {report.key for report in _unrecovered(decisions)}
     if not blocked:
         return set()
-    keys = [route for key in blocked for route in source.replaced_route_keys(key)]
+    keys = []
+    for key in blocked:
+        derivation = source.policy(key).derivation if key in source.specs else None
+        keys += source.with_derived_route(key, derivation).replaced_route_keys(key)
     keys += [
         other
         for other in source.passthrough

@@ -26,6 +26,7 @@ from gitops_rollout.reconcile.guards.recovery.other_writers import why_not_ours,
 from gitops_rollout.reconcile.guards.recovery.plan import Unrecovered, plan_recovery
 from gitops_rollout.reconcile.guards.service_discovery import with_followed_services
 from gitops_rollout.reconcile.snapshot import Snapshot
+from gitops_rollout.source.derivation.subject import NO_CLUSTER
 
 
 def add_observations(
@@ -123,6 +124,7 @@ def plan_new_workload(  # noqa: PLR0913
     if own is not None:
         if snapshot is None:
             return plan_recovery(inputs, spec, last_seq, own)
+        inputs = _with_derived_route(inputs, snapshot) if own.traffic else inputs
         written = snapshot.source.passthrough.neighbours(location.key.namespace).loaders.get("Service", ())
         planned = plan_recovery(inputs, spec, last_seq, own, written)
         if isinstance(planned, Plan):
@@ -143,3 +145,11 @@ def plan_new_workload(  # noqa: PLR0913
     inputs = replace(inputs, live_workload=running)
     is_running = running is not None and running.spec is not None
     return (plan_initial_state if is_running else plan_start)(inputs, spec, last_seq)
+
+
+def _with_derived_route(inputs: PlanInput, snapshot: Snapshot) -> PlanInput:
+    """A generated route that runs although no policy names one was derived for an earlier rollout."""
+    if inputs.desired.policy is None or inputs.desired.policy.gateway is not None:
+        return inputs
+    derived = snapshot.desired_state.for_new_revision(inputs.key, None, NO_CLUSTER)
+    return replace(inputs, desired=replace(derived, config_maps=inputs.desired.config_maps))

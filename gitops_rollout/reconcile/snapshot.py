@@ -10,7 +10,7 @@ no longer descends from the one that the last pass saw. A fingerprint is a hash 
 compares to skip unchanged work.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -46,6 +46,7 @@ from gitops_rollout.reconcile.objects.published_senders import index_senders
 from gitops_rollout.reconcile.objects.written_references import index_written_objects
 from gitops_rollout.reconcile.pass_cache import fingerprint
 from gitops_rollout.source.change_search import ChangeSearch
+from gitops_rollout.source.derivation.subject import list_written_autoscalers
 from gitops_rollout.source.ineffective import lint_source
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.passthrough.pod_selectors import (
@@ -223,6 +224,7 @@ class Snapshot:
             else source.refused_specs.get(key, key in source.refused),
             sorted(annotations.items()) if annotations else None,
             self._rollout_inputs(key) if key in source.policies.revision_rollouts else None,
+            self._derivation_inputs(key),
             self.config_maps.digests_for(key),
             self._sender_digests.get(key.namespace),
             self._edit_digests.get(key.namespace),
@@ -230,6 +232,27 @@ class Snapshot:
             key in self.desired_state.opted_out and self._objects_digest,
             bool(self.desired_state.removal_hold_reason) and key not in self.desired_state.exempt_from_hold,
         )
+
+    def _derivation_inputs(self, key: WorkloadKey) -> list[object]:
+        """Return its autoscalers, and the objects that a derived route may have copied or must allow for."""
+        inputs: list[object] = [*list_written_autoscalers(self.source, key)]
+        if (key.namespace, key.name) in self._routed_workloads and not self.source.generated_route_key(key):
+            inputs += [self._pod_selectors_digest, self._pod_owner_digests.get(key.namespace)]
+            inputs.append(self.source.passthrough.picker_companion_digests.get(key.namespace))
+            inputs.append(self._deployment_digests.get(key.namespace))
+        return inputs
+
+    @cached_property
+    def _routed_workloads(self) -> Collection[tuple[str, str]]:
+        return self.output.routed_workloads()
+
+    @cached_property
+    def _deployment_digests(self) -> Mapping[str, list[str]]:
+        objects = self.source.passthrough
+        digests: dict[str, list[str]] = {}
+        for key in sorted(key for key in objects if key.kind == "Deployment"):
+            digests.setdefault(key.namespace, []).append(objects.digest(key))
+        return digests
 
     def _address_inputs(self, key: WorkloadKey, *, has_gates: bool) -> str | None:
         """Hash what may mention a graph's address, or share the pod labels that a Service route selects."""

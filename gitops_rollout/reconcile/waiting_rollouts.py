@@ -229,7 +229,7 @@ class WaitingRollouts:
             snapshot.fingerprint_of(key),
             snapshot.config_maps.versions_of(key.namespace, rollout.config_maps),
             source.followed_renames.get(f"{key.namespace}/{key.name}"),
-            self._published_routes(key.namespace) if source.generated_route_key(key) else None,
+            self._published_routes(key.namespace) if state is not None and state.routed else None,
             self._all_names if has_own_objects else None,
             # Another workload may gain the labels that a followed Service selects.
             snapshot.specs_digest if state is not None and state.followed_services else None,

@@ -42,6 +42,7 @@ from gitops_rollout.reconcile.report.pass_report import WorkloadReport
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.reconcile.stop_advice import warn_of_paused_syncs
 from gitops_rollout.reconcile.upstream.server_dry_run import ServerDryRun
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.pairing import warn_of_mixed_pairs
 from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.rendering.prune_protection import remove_prune_protection
@@ -129,7 +130,10 @@ class WorkloadPlanner:
         now: datetime,
     ) -> PlanInput:
         key = location.key
-        desired = self._desired(snapshot, location, published)
+        state = published.file.state if isinstance(published, PublishedState) else None
+        desired = self._complete(
+            snapshot, location, published, snapshot.desired_state.for_workload(key, state)
+        )
         if desired.is_released and self.cluster_observer is not None and not self.pipeline.apply:
             desired = check_tracking(desired, location.kind, key, self.cluster_observer)
         return PlanInput(
@@ -224,7 +228,12 @@ class WorkloadPlanner:
             has_results = inputs.probe_results or inputs.stable_answers or inputs.sound_probes
             return inputs, None if has_results else trial_plan
 
+        def derive(cluster: ClusterFacts | None) -> Desired:
+            desired = snapshot.desired_state.for_new_revision(location.key, published.file.state, cluster)
+            return self._complete(snapshot, location, published, desired)
+
         return Surroundings(
+            derive=derive,
             pipeline=snapshot.desired_state.pipeline,
             git=snapshot,
             observe=observe,
@@ -235,11 +244,13 @@ class WorkloadPlanner:
         )
 
     @staticmethod
-    def _desired(
-        snapshot: Snapshot, location: WorkloadLocation, published: PublishedState | Unpublished
+    def _complete(
+        snapshot: Snapshot,
+        location: WorkloadLocation,
+        published: PublishedState | Unpublished,
+        desired: Desired,
     ) -> Desired:
         """Return the desired state, marked as obstructed if a user's file occupies the route's path."""
-        desired = snapshot.desired_state.for_workload(location.key)
         desired = replace(desired, config_maps=snapshot.config_maps.inputs_for(location.key))
         if location.key in snapshot.desired_state.opted_out and isinstance(published, PublishedState):
             held = check_opt_out(snapshot.source, location.key, published)
@@ -249,7 +260,7 @@ class WorkloadPlanner:
         if (
             policy
             and isinstance(published, PublishedState)
-            and (dead := find_dead_backend(snapshot, location.key, published))
+            and (dead := find_dead_backend(snapshot, location.key, published, policy.gateway))
         ):
             # Accepting the policy would publish that route at once, and it may win over the generated one.
             return replace(desired, policy=None, problems=(*desired.problems, dead))

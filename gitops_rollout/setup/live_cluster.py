@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -10,12 +11,12 @@ from gitops_rollout.api.errors import BadSettings, ClusterUnavailable, NotReadab
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.integrations import ClusterSettings
 from gitops_rollout.cluster.observe.observer import ClusterObserver
-from gitops_rollout.cluster.observe.room import volcano
-from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, STATUS_CONFIG_MAP
+from gitops_rollout.cluster.observe.room.free_gpus import ROOM_KINDS, FreeGpus
+from gitops_rollout.cluster.observe.room.node_autoscalers import STATUS_CONFIG_MAP
 from gitops_rollout.cluster.sync_tools.holds import EVENT_VERSIONS, list_served
 from gitops_rollout.infra.ports import Cluster
 from gitops_rollout.service.pipeline.connections import MAX_CLUSTER_TIMEOUT, open_cluster
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.passthrough.pod_selectors import LIVE_KINDS
 from gitops_rollout.workloads.autoscalers.targets import API_VERSIONS
 from gitops_rollout.workloads.registry import KINDS, known_kinds
@@ -41,9 +42,8 @@ _LISTED = {
 }
 """The kinds to list besides the workloads, each with the API versions to try."""
 _OPTIONAL = {
-    **dict.fromkeys(("Node", "ResourceQuota", "PersistentVolumeClaim"), "v1"),
-    **dict.fromkeys(("Queue", "PodGroup"), volcano.API_VERSION),
-    "NodePool": KARPENTER,
+    **{kind: version for kind, version in ROOM_KINDS.items() if kind != "Pod"},
+    "PersistentVolumeClaim": "v1",
     "Prometheus": "monitoring.coreos.com/v1",
 }
 _CRD = "CustomResourceDefinition"
@@ -115,13 +115,15 @@ def _read(cluster: Cluster, kinds: Mapping[str, Sequence[str]]) -> ClusterFacts:
         crds, forbidden = {}, [*forbidden, _CRD]
     objects = tuple(value for found in listed.values() for value in found)
     policies = ClusterObserver(lambda: cluster).policies.read("") if "HTTPRoute" in listed else None
+    optional = _read_optional(cluster)
     return ClusterFacts(
         objects,
         crds,
         tuple(forbidden),
         frozenset(listed),
         policies=policies,
-        optional=_read_optional(cluster),
+        optional=optional,
+        find_room=partial(FreeGpus, optional),
     )
 
 

@@ -17,7 +17,7 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.metrics.exported_engines import find_exported_engines
 from gitops_rollout.checks.metrics.in_flight_query import IN_FLIGHT_GAUGES
 from gitops_rollout.service.pipeline.connections import open_metrics
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.workloads.registry import list_exporters
 

@@ -3,11 +3,12 @@
 import copy
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache
+from functools import cache, partial
 from os.path import expanduser
 
 from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Json, Object, at, mapping, name_of, sequence, text, with_at
+from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import ChartRepository
 from gitops_rollout.api.settings.integrations import ClusterSettings
@@ -23,19 +24,20 @@ from gitops_rollout.setup.extend_settings import add_folders, allow_repositories
 from gitops_rollout.setup.left_out import PASSES_THROUGH, find_other_servers, find_unread_workloads
 from gitops_rollout.setup.live_metrics import ask_prometheus
 from gitops_rollout.setup.policies import (
+    SHARED_POLICY,
+    Chosen,
     Placement,
     choose_policies,
     place_policies,
     read_as_workloads,
     with_folder,
 )
-from gitops_rollout.setup.proposal import canary, layout
-from gitops_rollout.setup.proposal.capacity import avoid_conflicts, fit_capacity
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.setup.proposal import advice, layout
+from gitops_rollout.setup.proposal.choices import complete_choices, list_choices, split_shared
 from gitops_rollout.setup.proposal.home import describe_home, place_of
 from gitops_rollout.setup.proposal.order import order_production
+from gitops_rollout.setup.proposal.policy_file import Choices
 from gitops_rollout.setup.proposal.result import Evidence, LeftOut, Proposal, Request, WorkloadProposal
-from gitops_rollout.setup.proposal.routes import GatewayChoice, RouteFinder
 from gitops_rollout.setup.proposal.settings import (
     Notes,
     assign_clusters,
@@ -49,6 +51,9 @@ from gitops_rollout.setup.remote_charts import FETCH_COMMAND, find_remote_server
 from gitops_rollout.setup.shared_prometheus import add_labels, find_labels
 from gitops_rollout.setup.synced.dependants import remove_reference
 from gitops_rollout.setup.synced.deployed import Deployed, list_further_sources
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.routes import GatewayChoice, RouteFinder
+from gitops_rollout.source.derivation.subject import Subject, Wishes
 from gitops_rollout.source.file_discovery import is_within
 from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS, MANUAL_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
@@ -78,13 +83,19 @@ def parse_pipeline(fields: Object) -> Pipeline:
     return read_settings({"pipelines": [{**fields, "after": []}]}, expanduser).pipelines[0]
 
 
-def _explain_declined(pipeline: Pipeline, best: canary.Canary, objections: Sequence[str]) -> str:
+def _has_policy(source: Source, key: WorkloadKey) -> bool:
+    """Return whether the source already has or names a policy for a workload, even a broken one."""
+    names_policy = POLICY_ANNOTATION in source.annotations.get(key, {})
+    return bool(names_policy or source.list_documents(key) or source.find_suspects(key))
+
+
+def _explain_declined(pipeline: Pipeline, chosen: Chosen) -> str:
     """Explain why a server gets no policy. The last objection is to the option that asks for the least."""
-    if best.is_autoscaled and not pipeline.observes:
+    if chosen.subject.is_autoscaled and not pipeline.observes:
         return (
             "it is scaled in the cluster, so its steps need the live replica count; run init with --context"
         )
-    return objections[-1]
+    return chosen.objections[-1]
 
 
 def _is_scaled_in_cluster(review: SyncReview, cluster: ClusterFacts, key: WorkloadKey) -> bool:
@@ -559,53 +570,33 @@ class _Planner:
         self.probed_ports[pipeline.name] = {
             (key.namespace, port)
             for key in (source.specs if pipeline.observes else ())
-            for port in canary.list_probed_ports(source, key, pipeline.default_policy)
+            for port in advice.list_probed_ports(source, key, pipeline.default_policy)
         }
         if not self.request.proposes_policies:
             self._explain_hand_over(review, cluster)
             return fields
         finder = RouteFinder(source, cluster, self.request.gateway, len(self.workloads_of_all) > 1)
-        unproposed = [
-            key for key in sorted(source.specs) if key in servers or not canary.has_policy(source, key)
-        ]
-        capabilities = canary.Capabilities(
-            pipeline.observes,
-            pipeline.metrics is not None,
-            self.request.automatic,
-            self.request.frontends,
-            self.request.approves_once,
-            ask_prometheus(pipeline.metrics, source, cluster, unproposed),
-            is_remote=self._is_remote(fields),
-            is_ordered="after" in fields or pipeline.name in self.followed,
-            _scaled=[key for key in unproposed if _is_scaled_in_cluster(review, cluster, key)],
-        )
-        options = {
-            key: [
-                self._fit(source, cluster, option)
-                for option in canary.list_options(finder, key, capabilities)
-            ]
-            for key in unproposed
-        }
-        self._check_gate_options(pipeline, keeps_policies=len(options) < len(source.specs))
-        spec_files = {key: source.specs.file(key) for key in options}
-        is_shared = self.graph is not None and any(map(self.graph._has_several_roots, spec_files.values()))
-        placement = place_policies(files, pipeline, spec_files, _is_shared=is_shared)
-        chosen = choose_policies(files, pipeline, cluster, placement, options)
-        declined = [key for key in servers if not chosen[key][0].needs_policy]
+        unproposed = [key for key in sorted(source.specs) if key in servers or not _has_policy(source, key)]
+        self._check_gate_options(pipeline, keeps_policies=len(unproposed) < len(source.specs))
+        placement = self._place(files, pipeline, {key: source.specs.file(key) for key in unproposed})
+        chosen = self._choose(files, review, finder, placement, unproposed)
+        declined = [key for key in servers if not chosen[key].is_usable]
         for key in declined:
-            reasons = canary.explain_limits(finder, *chosen.pop(key), self.request.frontends)
-            self._pass_through(
-                source.specs.file(key), key, _explain_declined(pipeline, options[key][0], reasons)
-            )
+            self._pass_through(source.specs.file(key), key, _explain_declined(pipeline, chosen.pop(key)))
+        canaries = {key: advice.describe_canary(each.subject, each.derived) for key, each in chosen.items()}
+        fields, shared, written = self._write_choices(fields, source, chosen, canaries)
         for key in sorted(source.specs.keys() - declined):
-            self.workloads.append(self._describe_choice(pipeline, finder, placement, key, chosen.get(key)))
+            live = describe_live(source.kinds[key.kind], source.specs[key], cluster)
+            file = placement.paths[key] if key in written and written[key].needs_document else ""
+            proposal = WorkloadProposal(pipeline.name, key, None, file, live=live)
+            self.workloads.append(self._describe_choice(proposal, finder, chosen.get(key), canaries.get(key)))
         count -= len(declined)
         self.notes.found[position] = f"{plural(count, 'workload')} in {where}{label}."
         if not count and any(workload.key for workload in self.left_out) and not source.problems:
             self.evidence = [evidence for evidence in self.evidence if evidence.pipeline != pipeline.name]
             self.notes.to_do += [] if is_alone else [f"Remove pipeline {pipeline.name}: it has no workload."]
         fields = self._with_gate_group(fields, [source.specs[key] for key in chosen])
-        added = placement.render([best for best, _ in chosen.values()])
+        added = placement.render(written.values(), shared)
         self.files = files.with_files(added)
         # The policies decide which of the old owners' settings still matter.
         proposed = self.files.read(with_folder(pipeline, placement)) if added and review.transfers else source
@@ -644,32 +635,86 @@ class _Planner:
             return {**fields, "secrets": True}
         return fields
 
-    def _fit(self, source: Source, cluster: ClusterFacts, option: canary.Canary) -> canary.Canary:
-        request = self.request
-        fitted = fit_capacity(
-            source, cluster, option, request.spare_gpus, accepts_downtime=request.accepts_downtime
+    def _place(
+        self, files: SourceFiles, pipeline: Pipeline, spec_files: Mapping[WorkloadKey, str]
+    ) -> Placement:
+        is_shared = self.graph is not None and any(map(self.graph._has_several_roots, spec_files.values()))
+        return place_policies(files, pipeline, spec_files, _is_shared=is_shared)
+
+    def _write_choices(
+        self,
+        fields: Object,
+        source: Source,
+        chosen: Mapping[WorkloadKey, Chosen],
+        canaries: Mapping[WorkloadKey, advice.ProposedCanary],
+    ) -> tuple[Object, Object, dict[WorkloadKey, Choices]]:
+        """Return the pipeline's settings, the fields of its default policy, and those of each workload."""
+        is_ordered = "after" in fields or fields.get("name") in self.followed
+        complete = partial(complete_choices, is_automatic=self.request.automatic, is_ordered=is_ordered)
+        written = {key: complete(each.subject, each.choices, canaries[key]) for key, each in chosen.items()}
+        # A default policy would also change the workloads that keep theirs.
+        keeps_policies = source.policies.rollout_policies or any(
+            _has_policy(source, key) for key in source.specs.keys() - chosen.keys()
         )
-        return fitted if request._refuses_downtime else avoid_conflicts(source, cluster, option, fitted)
+        if keeps_policies or self.request.extends or not self._may_edit_settings:
+            return fields, {}, written
+        shared, written = split_shared(written)
+        return {**fields, "defaultPolicy": SHARED_POLICY} if shared else fields, shared, written
+
+    def _choose(
+        self,
+        files: SourceFiles,
+        review: SyncReview,
+        finder: RouteFinder,
+        placement: Placement,
+        keys: Sequence[WorkloadKey],
+    ) -> dict[WorkloadKey, Chosen]:
+        request, pipeline, source, cluster = self.request, review.pipeline, finder.source, finder.cluster
+        exported = ask_prometheus(pipeline.metrics, source, cluster, keys)
+        wishes = Wishes(request.spare_gpus, request.accepts_downtime, not request._refuses_downtime)
+
+        def describe(read: Source, key: WorkloadKey) -> Subject:
+            return Subject(read, key, cluster=cluster, wishes=replace(wishes, exported=exported.get(key)))
+
+        options = {}
+        for key in keys:
+            # The first publication must know this, and derives nothing from the cluster.
+            autoscalers = describe(source, key).autoscalers
+            is_scaled = autoscalers or _is_scaled_in_cluster(review, cluster, key)
+            is_unseen = is_scaled and not any(autoscaler.is_written for autoscaler in autoscalers)
+            fields: Object = {"replicasFrom": "Cluster"} if is_unseen else {}
+            base = Choices(key, fields, opts_in=source.kinds[key.kind].needs_opt_in)
+            options[key] = list_choices(finder, base, request.frontends, observes=pipeline.observes)
+        return choose_policies(files, pipeline, placement, options, describe)
 
     def _describe_choice(
         self,
-        pipeline: Pipeline,
+        proposal: WorkloadProposal,
         finder: RouteFinder,
-        placement: Placement,
-        key: WorkloadKey,
-        choice: tuple[canary.Canary, tuple[str, ...]] | None,
+        chosen: Chosen | None,
+        canary: advice.ProposedCanary | None,
     ) -> WorkloadProposal:
-        source = finder.source
-        live = describe_live(source.kinds[key.kind], source.specs[key], finder.cluster)
-        if choice is None:
-            self.problems += source.policy(key).problems
-            return WorkloadProposal(pipeline.name, key, None, live=live)
-        best, objections = choice
-        best = canary.with_merges(source, best)
-        self.probed_ports[pipeline.name] |= {(key.namespace, port) for port in best.probed_ports}
-        reasons = canary.explain_limits(finder, best, objections, self.request.frontends)
-        file = placement.paths[key] if best.needs_policy else ""
-        return WorkloadProposal(pipeline.name, key, best, file, reasons, live)
+        if chosen is None or canary is None:
+            self.problems += finder.source.policy(proposal.key).problems
+            return proposal
+        self.problems += chosen.derived.merged.problems
+        self.probed_ports[proposal.pipeline] |= {(canary.key.namespace, port) for port in canary.probed_ports}
+        if (route := chosen.choices.route) is not None and canary.route is not None:
+            canary = replace(canary, route=route)
+        elif canary.route is None:
+            canary = replace(
+                canary, notes=(*canary.notes, *finder.advise_on_unknown_pools(chosen.subject.spec))
+            )
+        if self.request.automatic and canary.mixes_revisions:
+            canary = replace(canary, notes=(*canary.notes, "Until then, its rollouts need your approval."))
+        elif self.request.automatic:
+            canary = replace(canary, merges=0)
+        reasons = advice.explain_limits(finder, canary, chosen.objections, self.request.frontends)
+        return replace(proposal, canary=canary, objections=reasons)
+
+    @property
+    def _may_edit_settings(self) -> bool:
+        return not self.keeps_default_layout and self.request.has_checkout and self.request.writes_files
 
     def _with_gate_group(self, fields: Object, specs: Sequence[Spec]) -> Object:
         """Turn on `gateGroup` if workloads share an image, because one commit then changes them all."""
@@ -696,12 +741,12 @@ class _Planner:
             )
         if self.request.approves_once and keeps_policies:
             self.notes.to_do.append(
-                "--approve-once changes no existing policy. Write `proof: Cluster` and `gate: Once` in "
+                "--approve-once changes no existing policy. Write `gate: Once` in "
                 f"those of pipeline {pipeline.name}."
             )
 
     def _with_folder(self, fields: Object, folder: str) -> Object:
-        if self.keeps_default_layout or not (self.request.has_checkout and self.request.writes_files):
+        if not self._may_edit_settings:
             self.notes.to_do.append(
                 f"Once {folder} is committed, add it to source.paths of pipeline {fields['name']}."
             )

@@ -1,43 +1,25 @@
-"""Choose a policy for each workload of a pipeline, by validating the options in order."""
+"""Place the policy files of a pipeline, and choose each workload's route by trying the options in order."""
 
 import copy
 import posixpath
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 
 from gitops_rollout.api.documents.emit import emit
+from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.setup.proposal.canary import (
-    Canary,
-    build_forecast,
-    find_objections,
-    with_probed_ports,
-    with_role_advice,
-    with_stop_advice,
-)
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.setup.proposal.policy_file import render_policy
-from gitops_rollout.setup.proposal.steps import replica_steps
+from gitops_rollout.setup.proposal.policy_file import Choices, render_rollout, render_shared_policy
+from gitops_rollout.source.derivation.derive import DerivedPolicy, derive_policy
+from gitops_rollout.source.derivation.subject import Subject
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.source.passthrough.attachments.findings import forecast_attachments, name_policy
-from gitops_rollout.source.passthrough.attachments.objectives import forecast_objectives
-from gitops_rollout.source.passthrough.bypasses import forecast_bypasses
-from gitops_rollout.source.passthrough.pod_selectors import (
-    PodSelector,
-    read_live_selectors,
-    read_source_selectors,
-)
-from gitops_rollout.source.passthrough.reference_index import ReferenceIndex, read_source_objects
-from gitops_rollout.source.passthrough.stale_selectors import StaleSelector, forecast_stale
-from gitops_rollout.source.passthrough.ways_in import SenderIndex
 from gitops_rollout.source.survey.folders import SourceFiles, Survey
 from gitops_rollout.source.survey.units import contains
 
 POLICY_FOLDER = "rollout-policies"
 OVERLAY_FOLDER = "rollout-overlays"
+SHARED_POLICY = "pipeline-default"
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,13 +34,16 @@ class Placement:
     service_paths: Mapping[WorkloadKey, str] = field(default_factory=dict)
     kept_services: tuple[str, ...] = ()
     """The Services that an earlier run has written into that folder."""
+    shared_path: str = ""
 
-    def render(self, canaries: Sequence[Canary]) -> dict[str, str]:
-        """Return the content of each file."""
-        files = {self.paths[canary.key]: render_policy(canary) for canary in canaries if canary.needs_policy}
-        for canary in canaries:
-            if canary.route is not None and canary.route.new_service:
-                files[self.service_paths[canary.key]] = emit(canary.route.new_service, sort=False)
+    def render(self, chosen: Iterable[Choices], shared: Object | None = None) -> dict[str, str]:
+        """Return the content of each file. `shared` are the fields of the pipeline's default policy."""
+        files = {self.shared_path: render_shared_policy(SHARED_POLICY, shared)} if shared else {}
+        for choices in chosen:
+            if choices.needs_document:
+                files[self.paths[choices.key]] = render_rollout(choices)
+            if choices.route is not None and choices.route.new_service:
+                files[self.service_paths[choices.key]] = emit(choices.route.new_service, sort=False)
         if files and self.needs_kustomization:
             listed = sorted((*files, *self.kept_services))
             listing = emit({"resources": [posixpath.basename(path) for path in listed]})
@@ -100,59 +85,67 @@ def place_policies(
         paths[key] = files.free_path(parent, f"{key.name}-rollout")
         service_paths[key] = files.free_path(parent, f"{key.name}-service")
         files = files.with_files({paths[key]: "", service_paths[key]: ""})
+    shared = files.free_path(posixpath.dirname(min(paths.values(), default="")), SHARED_POLICY)
     if unbuilt or not any(contains(folder, path) for path in paths.values()):
-        return Placement(paths, service_paths=service_paths)
+        return Placement(paths, service_paths=service_paths, shared_path=shared)
     present = (entry.path for entry in files.base.walk(files.commit, folder))
     kept = tuple(path for path in present if re.search(r"-service(-\d+)?\.yaml$", path))
-    return Placement(paths, folder, "" in discovered.kustomizations, service_paths, kept)
+    return Placement(paths, folder, "" in discovered.kustomizations, service_paths, kept, shared)
 
 
 def read_as_workloads(files: SourceFiles, pipeline: Pipeline, keys: Sequence[WorkloadKey]) -> Source:
     """Read the source as if a RevisionRollout named each of these objects."""
     placement = place_policies(files, pipeline, dict.fromkeys(keys, ""))
-    named = [Canary(key, replica_steps(1), is_parallel=True) for key in keys]
+    named = [Choices(key, opts_in=True) for key in keys]
     return files.with_files(placement.render(named)).read(with_folder(pipeline, placement))
+
+
+@dataclass(frozen=True, slots=True)
+class Chosen:
+    choices: Choices
+    subject: Subject
+    derived: DerivedPolicy
+    objections: tuple[str, ...]
+    """The reasons why better rollouts are not possible."""
+
+    @property
+    def is_usable(self) -> bool:
+        return not self.derived.merged.problems and not self.derived.hold
 
 
 def choose_policies(
     files: SourceFiles,
     pipeline: Pipeline,
-    cluster: ClusterFacts,
     placement: Placement,
-    options: Mapping[WorkloadKey, Sequence[Canary]],
-) -> dict[WorkloadKey, tuple[Canary, tuple[str, ...]]]:
-    """Return each workload's first option without objections, and the objections to the earlier ones.
+    options: Mapping[WorkloadKey, Sequence[Choices]],
+    describe: Callable[[Source, WorkloadKey], Subject],
+) -> dict[WorkloadKey, Chosen]:
+    """Return each workload's first option that is neither refused nor held, or else its last.
 
     All workloads are read together in each round, because their routes may conflict.
     """
-    remaining = {key: list(canaries) for key, canaries in options.items()}
+    remaining = {key: list(choices) for key, choices in options.items()}
     objections: dict[WorkloadKey, list[str]] = {key: [] for key in options}
-    extended = with_folder(pipeline, placement)
-    while tried := [canaries[0] for canaries in remaining.values() if canaries[0].needs_policy]:
-        source = files.with_files(placement.render(tried)).read(extended)
-        forecast = None if all(canary.keeps_name for canary in tried) else build_forecast(source, cluster)
-        advisor = _Advisor(source, cluster)
-        found = {
-            canary.key: next(find_objections(source, cluster, canary, forecast), "")
-            or advisor.find_hold(canary)
-            for canary in tried
-        }
-        if not any(found.values()):
-            for canary in map(advisor.advise, tried):
-                remaining[canary.key][0] = with_probed_ports(
-                    source, with_stop_advice(source, canary, cluster)
-                )
-            break
-        for key in filter(found.get, found):
-            objections[key].append(found[key])
+    while True:
+        added = placement.render(choices[0] for choices in remaining.values())
+        source = files.with_files(added).read(with_folder(pipeline, placement) if added else pipeline)
+        chosen = {}
+        for key, (choices, *_) in remaining.items():
+            subject = describe(source, key)
+            derived = derive_policy(subject)
+            rollout = source.policies.revision_rollouts.get(key)
+            own = [problem for problem in source.problems if rollout and problem.file == rollout.file]
+            if choices.needs_document and rollout is None:
+                derived = replace(derived, hold="the folder for its policy is not read")
+            problems = (problem.message for problem in (*own, *derived.merged.problems)[:1])
+            found = (*objections[key], *derived.objections, *problems, derived.hold)
+            chosen[key] = Chosen(choices, subject, derived, tuple(dict.fromkeys(filter(None, found))))
+        retried = [key for key, found in chosen.items() if not found.is_usable and len(remaining[key]) > 1]
+        if not retried:
+            return chosen
+        for key in retried:
+            objections[key] = [*chosen[key].objections]
             remaining[key].pop(0)
-    chosen = [canaries[0] for canaries in remaining.values()]
-    if chosen and not tried:
-        source = files.read(pipeline)
-    return {
-        canary.key: (with_role_advice(source, canary, cluster), tuple(dict.fromkeys(objections[canary.key])))
-        for canary in chosen
-    }
 
 
 def with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
@@ -164,60 +157,3 @@ def with_folder(pipeline: Pipeline, placement: Placement) -> Pipeline:
             pipeline, source=copy.replace(source, inner_paths=(*source.inner_paths, placement.new_folder))
         )
     return copy.replace(pipeline, source=copy.replace(source, paths=(*source.paths, placement.new_folder)))
-
-
-@dataclass(frozen=True)
-class _Advisor:
-    """Forecasts how the user's other objects fare under the proposed policies, which `source` includes."""
-
-    source: Source
-    cluster: ClusterFacts
-
-    def find_hold(self, canary: Canary) -> str:
-        """Describe the objects that would hold a route's take-over or the first rollout; empty if none."""
-        gateway = self.source.policy(canary.key).policy.gateway
-        problems, _ = forecast_attachments(
-            self.source, canary.key, gateway, self._written, self.cluster.policies
-        )
-        stale = self._find_stale(canary)
-        if any(selector.cuts_off for selector in stale):
-            problems += [selector.problem for selector in stale]
-        return ". ".join(problem.message for problem in problems)
-
-    def advise(self, canary: Canary) -> Canary:
-        """Add notes on gateway policies, bypasses, and selectors that would lose a renamed workload."""
-        policy = self.source.policy(canary.key).policy
-        _, extended = forecast_attachments(self.source, canary.key, policy.gateway, self._written)
-        notes = [f"{name_policy(key)} will also cover the generated objects." for key in extended]
-        bypasses = forecast_bypasses(self.source, canary.key, policy, *self._senders)
-        objectives = forecast_objectives(
-            self.source, canary.key, policy.gateway, self._written, *self._senders
-        )
-        notes += [f"{warning.message}." for warning in (*bypasses, *objectives)]
-        notes += [f"Before its first rollout: {stale.problem.message}." for stale in self._find_stale(canary)]
-        return replace(canary, notes=(*canary.notes, *notes))
-
-    def _find_stale(self, canary: Canary) -> list[StaleSelector]:
-        return list(
-            forecast_stale(
-                self._selectors,
-                canary.key,
-                self.source,
-                self.source,
-                renames=canary.is_parallel and not canary.keeps_name,
-            )
-        )
-
-    @cached_property
-    def _written(self) -> ReferenceIndex:
-        return ReferenceIndex(read_source_objects(self.source))
-
-    @cached_property
-    def _senders(self) -> tuple[SenderIndex, SenderIndex]:
-        return SenderIndex(self._written, self.source), SenderIndex.of_cluster(self.cluster.objects)
-
-    @cached_property
-    def _selectors(self) -> list[PodSelector]:
-        live = read_live_selectors(self.cluster.objects)
-        unwritten = (selector for selector in live if selector.key not in self.source.passthrough)
-        return [*read_source_selectors(self.source), *unwritten]

@@ -7,7 +7,6 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.live_metrics import list_series
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.cluster_labels import (
     USUAL_LABELS,
     Labels,
@@ -16,6 +15,7 @@ from gitops_rollout.setup.proposal.cluster_labels import (
     list_external_labels,
 )
 from gitops_rollout.setup.proposal.settings import Notes
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import NO_NAMESPACE
 
 

@@ -103,6 +103,7 @@ def _policy_uses(source: Source, pipeline: Pipeline | None) -> list[PolicyUse]:
             select_documents(selection, policies.rollout_policies),
             observed,
             source.specs.__getitem__,
+            lambda key: source.policy(key, default).policy,
         )
         for selection, keys in groups.values()
     ]
@@ -125,7 +126,7 @@ def _unused_policies(
         if not isinstance(document, RevisionRollout)
     }
     bare = sorted(workload_ref(key) for use in uses if not use.documents for key in use.workloads)
-    consequence = f", and without a policy {first_few(bare)} rolls out in one step" if bare else ""
+    consequence = f", and {first_few(bare)} has no policy" if bare else ""
     as_default = "defaultPolicy" if pipeline else "defaultPolicy (then pass --config)"
     for name, policy in sorted(source.policies.rollout_policies.items()):
         if name in used or policy.fields is None or not (reports_spare or bare or policy.for_folder):

@@ -1,21 +1,25 @@
 """`Source`: the workload specs, policies and pass-through objects of one source commit.
 
 Specs and objects are loaded from the cache on access, so a large source does not have to fit in memory.
-`Source.policy` merges and validates a workload's policy on demand. If the repository cannot be read,
+`Source.policy` derives, merges and validates a workload's policy on demand. If the repository cannot be read,
 `unreachable_source` provides an empty substitute, so that rollbacks and merged gates still proceed.
 """
 
+import copy
 import hashlib
 import json
 import re
+from collections import ChainMap
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
+from typing import Any
 
 from gitops_rollout.api.documents.load import Limits, iter_strings, load
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER
 from gitops_rollout.api.json_values import Object, at, mapping
 from gitops_rollout.api.policy.calendar import Freeze
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.gateway import (
     HTTP_ROUTE,
     MODEL_ROUTE,
@@ -23,14 +27,23 @@ from gitops_rollout.api.policy.gateway import (
     ROUTE_GROUPS,
     Gateway,
 )
+from gitops_rollout.api.policy.gateway_schema import GatewayModel
 from gitops_rollout.api.policy.merge import (
+    DERIVED,
     LAST_POLICY_STAYS,
     MergedPolicy,
+    PolicyDocument,
     PolicySelection,
     merge_policy,
+    merge_written,
     select_documents,
 )
-from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION, RevisionRollout, RolloutPolicy
+from gitops_rollout.api.policy.parsing import (
+    POLICY_ANNOTATION,
+    RevisionRollout,
+    RolloutPolicy,
+    read_route_fields,
+)
 from gitops_rollout.api.policy.probe_requests import RequestSet
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
@@ -48,7 +61,7 @@ from gitops_rollout.source.broken.suspects import (
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.kustomize.references import Rename
 from gitops_rollout.source.lint.policy import find_field_origins, lint_workload
-from gitops_rollout.source.lint.steps import StepForecast
+from gitops_rollout.source.lint.steps import StepForecast, refuse_unkept_steps
 from gitops_rollout.source.lint.timeouts import warn_of_cut_streams
 from gitops_rollout.source.policy_requirements import unmet_policy_requirements
 from gitops_rollout.source.restriction import Restriction
@@ -70,6 +83,8 @@ from gitops_rollout.workloads.routes.shared_backends import check_shared_backend
 
 type LoadContent = Callable[[SourceItem], bytes]
 """Loads the content of a document."""
+type DerivePolicy = Callable[[Source, WorkloadKey, str | None], MergedPolicy]
+"""Returns a workload's policy for its next revision, given the name of the default policy."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -338,6 +353,9 @@ class Source:
     """The key of an Application has no namespace if only its parent sets one."""
     overlays: Mapping[str, Object] = field(default_factory=dict)
     """The root kustomizations, by folder."""
+    derive_policy: DerivePolicy | None = field(default=None, compare=False)
+    memo: dict[Hashable, Any] = field(default_factory=dict, init=False, compare=False, repr=False)
+    """The indexes and results that the derivation of one workload's policy leaves for later ones."""
 
     def without_irrelevant_warnings(self) -> Source:
         """Return a copy without the spec warnings that do not apply under each workload's strategy."""
@@ -364,14 +382,64 @@ class Source:
         return kind.under(self.policy(key).policy.strategy).warning_applies(warning)
 
     def policy(self, key: WorkloadKey, default: str | None = None) -> MergedPolicy:
-        """Merge and validate the policy of an accepted spec.
+        """Return the policy for the next revision of an accepted spec, as far as Git and the settings tell.
 
         Every command gets the effective policy here. If the result has problems, the policy is unknown, and
         its values must not be shown or followed. `default` overrides `default_policy`.
         """
+        if self.derive_policy is None:
+            return self.policy_with(key, None, default)
+        return self.derive_policy(self, key, default)
+
+    def remember[Value](self, name: Hashable, build: Callable[[], Value]) -> Value:
+        """Build an index of the whole source once, for all workloads."""
+        if name not in self.memo:
+            self.memo[name] = build()
+        value: Value = self.memo[name]
+        return value
+
+    def written_fields(self, key: WorkloadKey, default: str | None = None) -> dict[str, Any]:
+        """Return the fields that the policy documents of an accepted spec write, by attribute."""
+        return merge_written(self.list_documents(key, default))
+
+    def list_documents(self, key: WorkloadKey, default: str | None = None) -> list[PolicyDocument]:
+        """Return the policy documents of an accepted spec, by precedence."""
+        (selection,) = self._list_selections(key, default)
+        return select_documents(selection, self.policies.rollout_policies)
+
+    def policy_with(
+        self, key: WorkloadKey, derivation: Derivation | None, default: str | None = None
+    ) -> MergedPolicy:
+        """Merge the documents with these derived fields, and validate the result."""
+        return self.with_derived_route(key, derivation)._merge(key, derivation, default)
+
+    def with_derived_route(self, key: WorkloadKey, derivation: Derivation | None) -> Source:
+        """Return the source as if the workload's RevisionRollout also had the derived route settings."""
+        if derivation is None or not {"route", "gateway"} & derivation.fields.keys():
+            return self
+        derived = derivation.spec
+        rollout = self.policies.revision_rollouts.get(key)
+        if rollout is None:
+            # It writes no field, so that each keeps its origin.
+            empty = Derivation({}).spec
+            rollout = RevisionRollout(key.name, key, None, empty, self.specs.file(key), is_derived=True)
+        if (written := rollout.fields) is None:
+            return self
+        settings = {
+            name: getattr(gateway, name)
+            for gateway in filter(None, (derived.gateway, written.gateway))
+            for name in gateway.model_fields_set
+        }
+        route = written.route if written.is_written("route") else derived.route
+        combined = copy.replace(written, route=route, gateway=GatewayModel.model_construct(**settings))
+        own = {key: replace(rollout, routing=read_route_fields(combined))}
+        rollouts = ChainMap(own, self.policies.revision_rollouts)  # type: ignore[arg-type]  # only read
+        return replace(self, policies=replace(self.policies, revision_rollouts=rollouts))
+
+    def _merge(self, key: WorkloadKey, derivation: Derivation | None, default: str | None) -> MergedPolicy:
         revision_rollout = self.policies.revision_rollouts.get(key)
         (selection,) = self._list_selections(key, default)
-        merged = merge_policy(selection, self.policies.rollout_policies)
+        merged = merge_policy(selection, self.policies.rollout_policies, derivation)
         if missing := self._find_missing_capabilities(merged, key, revision_rollout):
             merged = replace(merged, problems=(*merged.problems, *missing))
         else:
@@ -381,8 +449,11 @@ class Source:
             *self._find_unsupported(merged, key),
             *self._find_missing_requests(merged, key),
             *self._find_shared_backends(key),
+            *self._find_unkept_steps(merged, key),
         )
         problems = add_causes(problems, self.find_suspects(key, default), selection.file)
+        if revision_rollout is not None and revision_rollout.is_derived:
+            revision_rollout = None
         file = revision_rollout.file if revision_rollout is not None else self.specs.file(key)
         route_warnings = (_locate_problem(warning, revision_rollout, file) for warning in merged.warnings)
         return replace(
@@ -557,6 +628,13 @@ class Source:
             if why := why_share_cannot_follow(kind.under(policy.strategy), policy, self.specs[key]):
                 yield Problem(path="capacity", code="POLICY_INVALID", message=why)
 
+    def _find_unkept_steps(self, merged: MergedPolicy, key: WorkloadKey) -> Iterator[Problem]:
+        kind = self.kinds.get(key.kind)
+        if kind is not None and merged.derivation and merged.derivation.complete and not merged.problems:
+            yield from refuse_unkept_steps(
+                StepForecast(merged.policy, kind.under(merged.policy.strategy), self.specs[key])
+            )
+
     def _find_shared_backends(self, key: WorkloadKey) -> Iterator[Problem]:
         kind = self.kinds.get(key.kind)
         if kind is not None and kind.needs_opt_in:
@@ -610,6 +688,7 @@ class Source:
             return replace(merged, problems=(*merged.problems, conflict))
         routing, replaced, spec = revision_rollout.routing, self.replaced_route_key(key), self.specs[key]
         route_kind, kind = replaced.kind if replaced else HTTP_ROUTE, kind.under(merged.policy.strategy)
+        is_written = not revision_rollout.written.keys().isdisjoint(("route", "gateway"))
         uses_router = route_kind == MODEL_ROUTE or routing.gateway.implementation == KTHENA_ROUTER
         route_input = RouteInput(
             key,
@@ -617,7 +696,7 @@ class Source:
             spec.text,
             routing,
             None,
-            f"RevisionRollout {revision_rollout.name}",
+            f"RevisionRollout {revision_rollout.name}" if is_written else DERIVED,
             route_kind,
             self._router_objects if uses_router else RouterObjects(),
             kind.by_component(spec.controls),
@@ -726,15 +805,15 @@ _INHERITABLE_FIELDS = {
     "steps": "steps",
     "proof": "proof",
     "strategy": "strategy",
-    "renames": "renames",
-    "renamesGraph": "renames",
+    "route": "route",
+    "gateway": "gateway",
     "capacity": "capacity",
     "retireDelay": "retire_delay",
     "parking": "parking",
     "replicasFrom": "replicas_from",
     "deletion": "deletion",
 }
-"""The fields that a RolloutPolicy can set for a workload, mapped to their attribute names."""
+"""The fields that a workload may inherit or derive, mapped to their attribute names."""
 
 
 def unreachable_source(why: str, kinds: Mapping[str, Kind]) -> Source:

@@ -24,6 +24,7 @@ from gitops_rollout.source.broken.search import SuspectSearch
 from gitops_rollout.source.broken.suspects import assume_freezes
 from gitops_rollout.source.cached_parser import CachedParser, ContentLoader, ParsedBuild
 from gitops_rollout.source.classify.classification import parse_options_of
+from gitops_rollout.source.derivation import derive
 from gitops_rollout.source.duplicates import group_documents
 from gitops_rollout.source.file_discovery import DiscoveredFiles, SourceFile, discover_files
 from gitops_rollout.source.flux_scalars import (
@@ -263,6 +264,7 @@ class SourceReader:
             find_unlisted_objects=partial(find_unlisted_objects, self.parser, kustomizations),
             charts={key: charts[item.built_by] for key, item in specs.items() if item.built_by in charts},
             overlays={root.path: root.kustomizations[root.file].value for root in roots},
+            derive_policy=derive.preview_policy,
             chart_digests=releases.remote.used,
             rendered_origins=_list_origins(releases, items),
             withheld_secrets=frozenset(

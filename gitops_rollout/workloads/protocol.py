@@ -447,6 +447,14 @@ class ControllerBehavior(Protocol):
         """
         return {WHOLE: read_count(controls.get("replicas"), DEFAULT_REPLICAS) // 4}
 
+    def count_unavailable(self, spec: Spec) -> Thresholds:
+        """Count the replicas that the manifest's own strategy may stop first, with the keys of `counts`."""
+        return {}
+
+    def declines_surge(self, spec: Spec) -> bool:
+        """Return whether the manifest itself says that an update adds no replica."""
+        return False
+
     def parked(self, controls: Object) -> Object:
         """Return the controls with a partition that protects every replica, if setting it restarts nothing.
 

@@ -11,7 +11,7 @@ from datetime import timedelta
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, ROLE_LABEL
-from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.source.derivation.checks import Checks
 from tests.bench.cluster import open_fleet, run_pods
 from tests.bench.measuring import print_comparison, print_comparison_header
 from tests.gitrepo import commit_files, git

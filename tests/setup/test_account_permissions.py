@@ -9,7 +9,7 @@ import yaml
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.installation import build_installation
 from gitops_rollout.setup.deploy.sync import SyncTool
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.cluster.support.installation import install, kubectl, wait_for_rbac
 from tests.project.checkout import ROOT, build_kustomization

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.setup.proposal.free_gpus import FreeGpus
+from gitops_rollout.cluster.observe.room.free_gpus import FreeGpus
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.registry import kind_of
 from tests.cli.shell import run
 from tests.cluster.support.installation import service_account_token
@@ -112,7 +112,7 @@ def test_a_replica_needs_one_usable_node_and_quota(objects, placement, fits):
     value = workload("ModelServing", 2, containers=TWO_GPUS, **placement)
     spec = kind_of(value).check(value, "serving").spec
     cluster = ClusterFacts(optional={"Node": [node(2)], "Pod": [], **objects})
-    assert FreeGpus(cluster, spec).fits({WHOLE: 1}) is fits
+    assert FreeGpus(cluster.optional, spec).fits({WHOLE: 1}) is fits
 
 
 def node_pool(limit, **template):
@@ -156,7 +156,7 @@ def test_node_autoscaler_adds_room_within_its_limits_and_the_queues(objects, rep
     full = node(2)
     full["metadata"]["labels"]["eks.amazonaws.com/nodegroup"] = "gpu"
     cluster = ClusterFacts(optional={"Node": [full], "Pod": [pod("Running")] * 2, **objects})
-    free = FreeGpus(cluster, kind_of(value).check(value, "serving").spec)
+    free = FreeGpus(cluster.optional, kind_of(value).check(value, "serving").spec)
     assert (free.fits({WHOLE: replicas}), free.fits({WHOLE: replicas + 1})) == (True, False)
     assert words in free.describe()
 
@@ -166,7 +166,7 @@ def test_pods_that_are_pending_for_the_same_gpus_are_mentioned(selector, is_name
     value = workload("ModelServing", 2)
     pending = {"spec": {"containers": [ENGINE], "nodeSelector": {"memory": selector}}}
     cluster = ClusterFacts(optional={"Node": [node(1)], "Pod": [pod("Running"), pending]})
-    note = FreeGpus(cluster, kind_of(value).check(value, "serving").spec).describe_rivals()
+    note = FreeGpus(cluster.optional, kind_of(value).check(value, "serving").spec).describe_rivals()
     assert ("1 other pod" in note and "`guarantee`" in note) is is_named
 
 

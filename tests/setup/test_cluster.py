@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.dynamograph.observation.observer import GROVE_CRD
 from tests.cli.shell import run
 from tests.project.checkout import build_kustomization

@@ -12,7 +12,7 @@ from gitops_rollout.cluster.observe.attached_policies import PolicyReader
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.installation import build_installation
 from gitops_rollout.setup.deploy.sync import SyncTool, detect_sync_tool
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.cli.shell import run
 from tests.project.checkout import build_kustomization

@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from gitops_rollout.setup.init import proposing
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.servers.chart_repositories import HelmRepository, serve

@@ -5,8 +5,8 @@ import yaml
 
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.planner import propose
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.result import Request
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.setup.manifests import argo, deployment, document, flux, service
 

@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.model_servers import find_server
 from gitops_rollout.source.parsed_source import ObjectKey
 from tests.cli.shell import run

@@ -7,7 +7,7 @@ import yaml
 
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.installation import build_installation
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.project.checkout import build_kustomization
 from tests.reconcile.support.deployments import deployment

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from gitops_rollout.setup.init import proposing
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from tests.cli.shell import run
 from tests.shared import shared
 

@@ -6,7 +6,7 @@ import re
 import pytest
 import yaml
 
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from tests import gitrepo
 from tests.cli.shell import run
 from tests.drawn import LONG

@@ -16,8 +16,8 @@ from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.setup.deploy.pod_settings import build_pod_settings
 from gitops_rollout.setup.install.folder import open_folder
 from gitops_rollout.setup.live_cluster import read_cluster
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.home import HomeChoice
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.passthrough.sync_review import SyncReview, Transfer, key_of_workload
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.cli.shell import run

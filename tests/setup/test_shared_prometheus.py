@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.cluster_labels import Member, find_cluster_label
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from tests.cli.shell import run
 from tests.servers import prometheus
 from tests.setup.fleet import NAMES, contexts, fleet

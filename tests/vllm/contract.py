@@ -16,7 +16,7 @@ from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.metric_window import Soak
-from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.source.derivation.checks import Checks
 from tests.bench.checks import SUBJECT
 from tests.bench.traffic.engine import Model, Pod, Speed
 from tests.bench.traffic.requests import Request

@@ -145,7 +145,8 @@ class Check(StoredModel):
         None,
         description=(
             "errors: share of failed requests. ttft: p95 time to first token. itl: p95 inter-token"
-            " latency. truncated: share of answers cut off at the token limit. Defaults: 1%, 2s, 200ms, 5%."
+            " latency. truncated: share of answers cut off at the token limit."
+            " Defaults: 1%, a maxRatio of 1.5 for both latencies, and 5%."
             " answers: a gross change from stable in how answers end and how long they are."
             " probe: the same few requests to stable and the candidate, before the candidate gets traffic."
         ),
@@ -165,8 +166,8 @@ class Check(StoredModel):
     )
     on_failure: OrNull[Choice[OnFailure]] = Field(
         OnFailure.HOLD,
-        description="What a failed check does. Hold (default): wait for a person. Rollback: return to "
-        "stable.",
+        description="What a failed check does. Rollback (default): return to stable. Hold: wait for a "
+        "person.",
     )
     warmup: Duration | None = Field(None, description="How long metrics are ignored at the start of a step.")
     min_requests: Annotated[int, Field(ge=0, le=10**12)] | None = Field(
@@ -175,8 +176,8 @@ class Check(StoredModel):
     low_traffic: OrNull[Choice[LowTraffic]] = Field(
         LowTraffic.HOLD,
         description=(
-            "What a preset does with too few requests for a verdict. Hold (default): wait for more. "
-            "Pass: after a longer soak, pass if they show no fault, and repeat the probe."
+            "What a preset does with too few requests for a verdict. Hold: wait for more. "
+            "Pass (default): after a longer soak, pass if they show no fault, and repeat the probe."
         ),
     )
     max_ratio: Ratio | None = Field(

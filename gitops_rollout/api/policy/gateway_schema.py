@@ -30,7 +30,9 @@ Opaque = Annotated[dict[str, Json], WithJsonSchema(ANY_FORM)]
 
 def _check_route_references(value: object) -> object:
     written: list[Any] = value if isinstance(value, list) else [value]
-    if not written or not all(isinstance(entry, str) and len(entry) <= 317 for entry in written):
+    if not written:
+        return value
+    if not all(isinstance(entry, str) and len(entry) <= 317 for entry in written):
         raise ValueError("write the name of a route, or a list of names")
     kinds, names = zip(*map(parse_route_reference, written), strict=True)
     if len(set(names)) < len(names):
@@ -121,7 +123,7 @@ class GatewayModel(DocumentModel):
         description="The role or component that serves requests; optional if only one can.",
     )
     backend: Literal["InferencePool", "Service"] | None = Field(
-        None, description="The kind of backend for each revision; InferencePool by default."
+        None, description="The kind of backend for each revision; by default that of `route`."
     )
     target_port: Port | None = Field(
         None, description="The pods' port; by default the container port of each revision."

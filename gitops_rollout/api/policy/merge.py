@@ -1,7 +1,7 @@
 """Merge the policy documents that apply to a workload into its effective `Policy`.
 
 Each field comes from the most specific document that sets it, and its origin is recorded for `plan
---explain-policy`.
+--explain-policy`. A `Derivation` supplies the fields that no document sets.
 
 Documents that are valid on their own can contradict each other once merged: one asks for automatic gates,
 say, and another for `proof: Manual`. That is reported as a problem. Whichever fields conflict, the steps,
@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import Any
 
+from gitops_rollout.api.policy.checks import Check
+from gitops_rollout.api.policy.derivation import Derivation, with_check_defaults
 from gitops_rollout.api.policy.fields import reorder
 from gitops_rollout.api.policy.parsing import (
     NEEDS_CLUSTER,
@@ -43,6 +45,8 @@ type Level = tuple[str, PolicySpec]
 """One level of precedence: a description of the document, and the fields that it sets."""
 PolicyDocument = RolloutPolicy | RevisionRollout
 LAST_POLICY_STAYS = "the last accepted policy stays in effect. If there is none, no rollout advances"
+DERIVED = "derived"
+"""The origin of a field that comes from a `Derivation`."""
 _FALLBACK = "built-in, because the documents conflict"
 _EXPLAINED_FIELDS = reorder(
     DOCUMENT_FIELDS,
@@ -79,6 +83,7 @@ class MergedPolicy:
     problems: tuple[Problem, ...] = ()
     warnings: tuple[Problem, ...] = ()
     """Findings that do not reject the policy, such as a field that will not be applied as written."""
+    derivation: Derivation | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,12 +107,15 @@ class PolicySelection:
     """Files of the source that cannot be read, and so may hold a policy that is not found."""
 
 
-def merge_policy(selection: PolicySelection, policies: Mapping[str, RolloutPolicy]) -> MergedPolicy:
+def merge_policy(
+    selection: PolicySelection, policies: Mapping[str, RolloutPolicy], derivation: Derivation | None = None
+) -> MergedPolicy:
     """Merge field by field; the first level that sets a field wins.
 
     The levels are: the workload's RevisionRollout, its policyRef, the annotation gitops-rollout.io/policy,
-    the nearest folder's policy, the pipeline's default policy, `proof: Cluster` if the pipeline observes its
-    cluster, and the built-in policy. A missing or invalid document is skipped, and reported as a problem.
+    the nearest folder's policy, the pipeline's default policy, `derivation`, `proof: Cluster` if the
+    pipeline observes its cluster, and the built-in policy. A missing or invalid document is skipped, and
+    reported as a problem.
     """
     levels: list[Level] = []
     problems: list[Problem] = []
@@ -126,7 +134,7 @@ def merge_policy(selection: PolicySelection, policies: Mapping[str, RolloutPolic
             problems.append(
                 _unknown_policy_problem(selection, path, f"RolloutPolicy {name} ({selected_by}) {reason}")
             )
-    return _merge_levels(levels, tuple(problems), observed=selection.observed)
+    return _merge_levels(levels, tuple(problems), derivation, observed=selection.observed)
 
 
 def select_documents(
@@ -138,10 +146,10 @@ def select_documents(
     return [*own, *(policies[name] for name in names if name in policies)]
 
 
-def merge_documents(documents: Iterable[PolicyDocument], *, observed: bool) -> MergedPolicy:
-    """Merge the valid documents among those of `select_documents`."""
-    levels = [(document.name, document.fields) for document in documents if document.fields is not None]
-    return _merge_levels(levels, (), observed=observed)
+def merge_written(documents: Sequence[PolicyDocument]) -> dict[str, Any]:
+    """Return the fields that the valid documents of `select_documents` write, by attribute."""
+    written = (document.fields.written_values() for document in reversed(documents) if document.fields)
+    return {attribute: value for values in written for attribute, value in values.items()}
 
 
 def _referenced_policies(
@@ -172,7 +180,9 @@ def _unknown_policy_problem(selection: PolicySelection, path: str, reason: str) 
     return Problem(file=selection.file, path=path, code="POLICY_UNKNOWN", message=message)
 
 
-def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...], *, observed: bool) -> MergedPolicy:
+def _merge_levels(
+    levels: Sequence[Level], problems: tuple[Problem, ...], derivation: Derivation | None, *, observed: bool
+) -> MergedPolicy:
     """Take each field from the first level that sets it, and fall back to safe values if the result
     conflicts.
     """
@@ -186,10 +196,11 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...], *, obs
 
     if observed:
         assign("proof", Proof.CLUSTER, "the pipeline observes its cluster")
-    for origin, level in reversed(levels):
+    derived = [(DERIVED, derivation.spec)] if derivation is not None else []
+    for origin, level in (*derived, *reversed(levels)):
         for attribute in level.model_fields_set & DOCUMENT_FIELDS.keys():
             assign(attribute, getattr(level, attribute), origin)
-            written.add(attribute)
+            written.update(() if origin is DERIVED else (attribute,))
     faults = tuple(_contradictions(_build_steps(values), values))
     if faults:
         for attribute in ("steps", "default_gate", "deletion", "router_policy"):
@@ -200,9 +211,17 @@ def _merge_levels(levels: Sequence[Level], problems: tuple[Problem, ...], *, obs
             assign("steps", (STEP_ALL,), _FALLBACK)  # it equals the default, but would not inherit like it
     if values["strategy"] is Strategy.RECREATE:
         assign("capacity", STOP_FIRST, "strategy: Recreate")
-    values["steps"] = _build_steps(values)
+    values["steps"] = _build_steps(values, completes_checks=derivation is not None and derivation.complete)
     values["soak"] = full_length(values["soak"])
-    return MergedPolicy(Policy.assemble(values, written), tuple(origins.values()), (*problems, *faults))
+    policy = Policy.assemble(values, written)
+    return MergedPolicy(policy, tuple(origins.values()), (*problems, *faults), derivation=derivation)
+
+
+def _complete_checks(step: Step, shared: Sequence[Check]) -> Step:
+    """Add the policy's checks after a step's own, unless it has `checks: []`, and fill in their defaults."""
+    own = {check.name for check in step.checks}
+    added = [check for check in shared if own and check.name not in own]
+    return step.with_derived(checks=tuple(map(with_check_defaults, (*step.checks, *added))))
 
 
 def _explain(attribute: str, value: object, origin: str) -> FieldOrigin:
@@ -246,6 +265,7 @@ _ROUTERS_NEED_CLUSTER = (
 )
 
 
-def _build_steps(values: Mapping[str, Any]) -> tuple[Step, ...]:
-    inherited = values["soak"], values["default_gate"], values["default_checks"]
-    return tuple(step.inherit(*inherited) for step in values["steps"])
+def _build_steps(values: Mapping[str, Any], *, completes_checks: bool = False) -> tuple[Step, ...]:
+    checks = values["default_checks"]
+    steps = (step.inherit(values["soak"], values["default_gate"], checks) for step in values["steps"])
+    return tuple(_complete_checks(step, checks) if completes_checks else step for step in steps)

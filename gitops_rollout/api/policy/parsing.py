@@ -53,7 +53,8 @@ class _WorkloadFields(ValueModel):
         None,
         description="The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or "
         "KIND/NAME; in this namespace. Or a list of HTTPRoutes. Or Service/NAME, alone or in a list, "
-        "for Services whose selectors follow the rollout.",
+        "for Services whose selectors follow the rollout. By default, the one that leads to the pods; "
+        "[] for none.",
     )
     gateway: GatewayModel | None = Field(
         None,
@@ -73,8 +74,8 @@ WORKLOAD_ONLY_FIELDS = {
 }
 """Fields that a RevisionRollout may have and a RolloutPolicy may not."""
 NEEDS_CLUSTER = (
-    "{0} needs proof: Cluster, but the proof is Manual. Write proof: Cluster (with `cluster:` in the "
-    "settings), or remove {0}"
+    "{0} needs proof: Cluster, but the proof is Manual. Name a `cluster:` in the settings and remove any "
+    "`proof: Manual`, or remove {0}"
 )
 NO_AUTOMATIC = NEEDS_CLUSTER.format(GateMode.AUTOMATIC)
 
@@ -127,6 +128,8 @@ class RevisionRollout:
     file: str = ""
     document: int = 0
     routing: RouteFields | None = None
+    is_derived: bool = False
+    """Whether the source has no such document, and this one only carries a derived route."""
     written: Object = field(default_factory=dict, compare=False, repr=False)
     """The `spec` as written, in the user's own spelling."""
 
@@ -165,12 +168,12 @@ def read_rollout(
         return RevisionRollout(name, key, None, None), problems
     written = mapping(document.get("spec"))
     return RevisionRollout(
-        name, key, model.policy_ref, model, routing=_route_fields(model), written=written
+        name, key, model.policy_ref, model, routing=read_route_fields(model), written=written
     ), ()
 
 
-def _route_fields(model: RolloutSpec) -> RouteFields | None:
-    if model.route is None and model.gateway is None:
+def read_route_fields(model: RolloutSpec) -> RouteFields | None:
+    if not model.route and model.gateway is None:
         return None
     label = model.adopt.revision_label if model.adopt else None
     written = [model.route] if isinstance(model.route, str) else model.route or []
@@ -214,6 +217,7 @@ def _cross_field_faults(spec: PolicySpec) -> Iterator[tuple[str, str]]:
         yield f"steps{path}", message
     if (
         spec.replicas_from is ReplicasFrom.CLUSTER
+        and spec.strategy is not None
         and not is_parallel(spec.strategy)
         and not all(step.replicas.percent for step in spec.steps)
     ):
@@ -223,12 +227,12 @@ def _cross_field_faults(spec: PolicySpec) -> Iterator[tuple[str, str]]:
     for prefix, checks in check_lists.items():
         yield from ((f"{prefix}{path}", message) for path, message in check_faults(checks))
     if isinstance(spec, RolloutSpec):
-        if spec.adopt and not (spec.route or spec.gateway):
+        if spec.adopt and spec.route == [] and not spec.gateway:
             yield "adopt", "it has no effect without route or gateway"
         yield from ((f"routerPolicy{path}", message) for path, message in spec.router_policy.find_faults())
     if conflict := spec.capacity.find_conflict():
         yield "capacity", conflict
-    if spec.proof is not Proof.CLUSTER:
+    if spec.is_written("proof") and spec.proof is not Proof.CLUSTER:
         gates = [(f"steps[{index}].gate", step.gate) for index, step in enumerate(spec.steps)]
         for path, value in (*gates, ("gate", spec.default_gate), ("deletion", spec.deletion)):
             if value in ("Automatic", "Once"):

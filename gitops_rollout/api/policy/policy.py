@@ -5,6 +5,8 @@ and its `model_fields_set` names those that are written. `merge_policy` combines
 effective `Policy` of a workload. That is also stored in the rollout file, the workload's state on the output
 branch, so the last valid policy stays in force if those documents become invalid.
 
+The defaults here ask for nothing. For a rollout, a `Derivation` replaces several of them.
+
 Field descriptions, and the docstrings of the models that users write, are copied into the CRDs.
 """
 
@@ -141,7 +143,9 @@ class Step(StoredModel):
         ),
     )
     """None if the workload has no route."""
-    checks: OrNull[Items[CheckEntry]] = Field((), description="Metric checks of this step.")
+    checks: OrNull[Items[CheckEntry]] = Field(
+        (), description="Further checks of this step; [] for none at all."
+    )
 
     @model_validator(mode="after")
     def _resolve(self) -> Self:
@@ -243,17 +247,20 @@ class _SharedFields(StoredModel):
         (STEP_ALL,),
         description=(
             "The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, "
-            "soak, gate}. Each step is larger than the one before, and the last is 100%. By default there "
-            "is one step, named all."
+            "soak, gate}. Each step is larger than the one before, and the last is 100%. By default, up "
+            "to three steps that suit the workload's size and route."
         ),
     )
     soak: Annotated[OrNull[Soak], Weaker.NEVER] = Field(
-        0, description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early."
+        0,
+        description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early. By default "
+        "Auto with metric presets, and else 10m if a cluster is observed.",
     )
     """A `Policy` has it in seconds. A shorter one is reported as a weakening of the steps."""
     default_gate: Annotated[OrNull[Choice[GateMode]], Field(alias="gate"), UNCOMPARED] = Field(
         GateMode.MERGE,
-        description="Default gate of the steps. Once and Automatic are refused under Manual proof.",
+        description="Default gate of the steps: Once for derived steps if a cluster is observed, else Merge. "
+        "Once and Automatic are refused under Manual proof.",
     )
     """Merging hands this and `default_checks` to the steps, and only they are stored."""
     cleanup: Annotated[OrNull[Choice[Cleanup]], Ranking((Cleanup.DEADLINE, Cleanup.MERGE))] = Field(
@@ -275,15 +282,15 @@ class _SharedFields(StoredModel):
     ] = Field(
         None,
         description=(
-            "InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step "
-            "lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates "
-            "everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an "
-            "older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods "
-            "stop before the new ones start."
+            "InPlace (experimental for a DynamoGraphDeployment): each step lowers a partition. Whole: the "
+            "operator updates a graph in one step. Parallel: blue/green, with one object per revision. "
+            "NewGraph is an older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, "
+            "and its pods stop before the new ones start. By default InPlace on Kthena v1.1, Recreate for a "
+            "single replica whose manifest says so, and else Parallel."
         ),
     )
     renames: Annotated[Accepted, StoredAs("renamesGraph"), Weaker.NEVER] = Field(
-        False, description="Parallel: accept that no object has the workload's own name after a rollout."
+        False, description="Parallel: the first rollout may rename the workload without a person's merge."
     )
     old_renames: Annotated[Accepted, Field(alias="renamesGraph"), UNCOMPARED] = Field(
         False, description="An older spelling of renames."
@@ -291,7 +298,8 @@ class _SharedFields(StoredModel):
     """Validation moves it into `renames`."""
     capacity: Annotated[OrNull[Capacity], Weaker.CUSTOM] = Field(
         UNLIMITED,
-        description="Capacity limits for both revisions together: {maxSurge: 25%, maxUnavailable: 0}.",
+        description="Capacity limits for both revisions together: {maxSurge: 25%, maxUnavailable: 0}. By "
+        "default a surge if it fits, and else what the manifest's own strategy allows.",
     )
     retire_delay: Annotated[_Time, Weaker.LOWER] = Field(
         0, description="Parallel: how long a drained object stays warm; 0 by default."
@@ -337,7 +345,7 @@ class _SharedFields(StoredModel):
         ReplicasFrom.SOURCE,
         description=(
             "Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps "
-            "must then be percentages."
+            "must then be percentages. By default Cluster if an autoscaler targets the workload."
         ),
     )
     default_checks: Annotated[
@@ -345,8 +353,8 @@ class _SharedFields(StoredModel):
     ] = Field(
         (),
         description=(
-            "Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. "
-            "Gates show the queries."
+            "Checks of all steps: probe, errors, ttft, itl, answers, or {name, query, max, min}. By default "
+            "the probe if a cluster is observed, and the presets if there is a Prometheus; [] for none."
         ),
     )
     windows: Annotated[

@@ -187,10 +187,12 @@ class ProbeOptions(StoredModel):
         0, description="For the probe: the new context in tokens, if it is shorter than stable's."
     )
     compare_answers: OrNull[bool] = Field(
-        False, description="For the probe: ask for a merge if the answers differ from stable's."
+        False,
+        description="For the probe: ask for a merge if the answers differ from stable's; true by default.",
     )
     load_test: OrNull[bool] = Field(
-        False, description="For the probe: send the candidate about 300 short requests before its traffic."
+        False,
+        description="For the probe: send the candidate about 300 short requests first; true by default.",
     )
     answer_changes: OrNull[_AnswerChanges] = Field(
         (), description="For the probe: intended changes in the answers. A failure names them."
@@ -208,7 +210,7 @@ class ProbeOptions(StoredModel):
 
 
 class Probe(ProbeOptions):
-    """The settings of one probe. The defaults are those of `checks: [probe]`."""
+    """The settings of one probe."""
 
     max_ratio: Derived[float] = 3.0
     """From the check. The candidate fails if it is this many times slower in every pair of answers."""

@@ -53,9 +53,9 @@ from gitops_rollout.setup.init.proposing import Proposer
 from gitops_rollout.setup.init.writing import explain_kept, write_files
 from gitops_rollout.setup.proposal.home import HomeChoice
 from gitops_rollout.setup.proposal.result import Proposal, Request
-from gitops_rollout.setup.proposal.routes import GatewayChoice
 from gitops_rollout.setup.proposal.summary import describe_left_out, summarize
 from gitops_rollout.setup.repository import OpenedSource, open_specs
+from gitops_rollout.source.derivation.routes import GatewayChoice
 from gitops_rollout.source.survey.folders import SourceFiles
 
 _REMOTE_TIMEOUT = 20

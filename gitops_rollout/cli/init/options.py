@@ -20,7 +20,7 @@ from gitops_rollout.setup.init.earlier_run import split_label, split_prometheus
 from gitops_rollout.setup.live_cluster import current_context
 from gitops_rollout.setup.planner import parse_pipeline
 from gitops_rollout.setup.proposal.result import Request
-from gitops_rollout.setup.proposal.routes import GatewayChoice
+from gitops_rollout.source.derivation.routes import GatewayChoice
 
 OWN_OUTPUT_BRANCH = "rollouts"
 """The output branch if the source repository also holds the output."""

@@ -73,7 +73,7 @@ _RECORD_MISSING_MESSAGE = (
     "the live object came from an output branch (change {}), but its record is missing. Restore its folder "
     "from that branch's history, or remove the annotations gitops-rollout.io/… from the live object"
 )
-_AUTOSCALED_MESSAGE = "{} scales it: write replicasFrom: Cluster into its policy, or remove the autoscaler"
+_AUTOSCALED_MESSAGE = "{} scales it: commit its autoscaler, or write replicasFrom: Cluster into its policy"
 
 
 def _counts_differ(kind: Kind, spec: Spec, desired: Desired) -> bool:

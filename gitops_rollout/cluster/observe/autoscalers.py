@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from gitops_rollout.api.json_values import Object, at, kind_and_name, mapping, sequence, text
+from gitops_rollout.api.json_values import Object, at, kind_and_name, mapping, text
 from gitops_rollout.api.workload import WHOLE, WorkloadKey
 from gitops_rollout.cluster.observe.fields.replica_ownership import check_replicas_co_owned
 from gitops_rollout.cluster.observe.optional_reads import or_empty
@@ -27,7 +27,6 @@ from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
 from gitops_rollout.workloads.routes.pools import owner_labels
 
-_SKIPS_SCALING = "httpscaledobject.keda.sh/skip-scaledobject-creation"
 _NOT_FROM_OUTPUT = (
     "{} scales it, but the cluster does not have this autoscaler's published version. If no sync is pending, "
     "add it to the source of this pipeline (with `others: Publish`): it has to move to each new object"
@@ -60,7 +59,7 @@ def _list_autoscalers(list_objects: ListObjects, namespace: str) -> Listed:
     for kind, api_version in targets.API_VERSIONS.items():
         listed = list_objects(api_version, kind, namespace, {})
         # Earlier releases granted no right to read this kind, so it is needed only where it is in use.
-        is_needed = kind != targets.HTTP_SCALED_OBJECT or any(_is_owned(each, kind) for each in found)
+        is_needed = kind != targets.HTTP_SCALED_OBJECT or any(targets.is_owned(each, kind) for each in found)
         if isinstance(listed, Unreadable) and is_needed:
             return listed
         found += [{**autoscaler, "kind": kind} for autoscaler in or_empty(listed)]
@@ -180,7 +179,7 @@ class _Evaluator:
     @cached_property
     def _user_autoscalers(self) -> list[Object]:
         listed = or_empty(self.autoscalers)
-        return [each for each in listed if not self._is_pin(each) and not belongs_to_keda(each)]
+        return [each for each in listed if not self._is_pin(each) and not targets.belongs_to_keda(each)]
 
     def _is_pin(self, autoscaler: Object) -> bool:
         labels = mapping(at(autoscaler, "metadata", "labels"))
@@ -206,17 +205,3 @@ class _Evaluator:
     def _live_count(self, object_name: str, component: str) -> int | None:
         live = self._live(object_name)
         return graphs.read_replicas(self.kind, live).get(component) if isinstance(live, dict) else None
-
-
-def belongs_to_keda(autoscaler: Object) -> bool:
-    """Return whether one of KEDA's objects acts through this autoscaler, or leaves the scaling to another."""
-    is_passive = at(autoscaler, "metadata", "annotations", _SKIPS_SCALING) == "true"
-    return _is_owned(autoscaler, *targets.KEDA_KINDS) or (
-        is_passive and autoscaler.get("kind") == targets.HTTP_SCALED_OBJECT
-    )
-
-
-def _is_owned(autoscaler: Object, *kinds: str) -> bool:
-    return any(
-        at(owner, "kind") in kinds for owner in sequence(at(autoscaler, "metadata", "ownerReferences"))
-    )

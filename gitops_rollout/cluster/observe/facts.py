@@ -60,7 +60,6 @@ from gitops_rollout.cluster.observe.routing.live_traffic import (
     last_spec_write,
 )
 from gitops_rollout.cluster.observe.routing.route_acceptance import (
-    NamespacedName,
     check_route_accepted,
     is_kthena_router,
 )
@@ -108,6 +107,7 @@ from gitops_rollout.workloads.observation.ports import PodPorts
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.history import History
 from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName
 from gitops_rollout.workloads.validation.names import workload_stem
 
 ROUTE, POOL = "HTTPRoute", "InferencePool"

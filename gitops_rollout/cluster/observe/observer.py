@@ -47,7 +47,6 @@ from gitops_rollout.cluster.observe.replicas.startup_time import shortest_startu
 from gitops_rollout.cluster.observe.routing import kthena_router
 from gitops_rollout.cluster.observe.routing.backends import BackendChecker
 from gitops_rollout.cluster.observe.routing.route_acceptance import (
-    NamespacedName,
     is_kthena_router,
     route_parents,
 )
@@ -73,7 +72,7 @@ from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.workloads.routes.gateway_api.schema.httproute import backend_refs
-from gitops_rollout.workloads.routes.kthena.objects import RouterObjects
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, RouterObjects
 from gitops_rollout.workloads.routes.pools import INFERENCE_GROUP, owner_labels
 from gitops_rollout.workloads.validation.names import workload_stem
 

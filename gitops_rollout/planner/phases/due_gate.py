@@ -7,6 +7,7 @@ drain, and then the strategy's next step. That step belongs to the offered revis
 candidate once it has replicas.
 """
 
+from dataclasses import replace
 from typing import assert_never
 
 from gitops_rollout.planner.allocation.publish import without_diversion
@@ -70,8 +71,15 @@ def _rollout_gate(kind: Kind, history: History, state: State) -> Gate | None:
 
 
 def _setup_gate(kind: Kind, history: History, state: State) -> Gate | None:
-    """Return a gate that attaches or detaches the route, or that hands the replica counts to the cluster."""
+    """Return a gate that attaches or detaches the route, or that hands the replica counts to the cluster.
+
+    A derived route is attached only for a rollout, which that merge approves too.
+    """
     gate = route_gates.route_gate_due(kind, history, state)
+    if gate is not None and state.needs_take_over:
+        if state.offered is None or state.is_declined:
+            return None
+        return replace(gate, allows={**gate.allows, "policy": state.accepted.policy_digest})
     if gate is None and replica_ownership.is_release_due(kind, state):
         return replica_ownership.replicas_gate(kind, history, state)
     return gate

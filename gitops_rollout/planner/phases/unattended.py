@@ -69,7 +69,13 @@ _ROLLBACK_RUNNING = Problem(
     message="the rollback's pods are loading, and this revision follows them: merge its gate only if it will "
     "serve sooner",
 )
+_RENAMES = Problem(
+    code="GRAPH_RENAMED",
+    message="this rollout gives the workload another name, so only a person starts it: merge its gate, or "
+    "write `renames: Accepted`",
+)
 _OBJECTIONS = {
+    ApprovalLoss.RENAMES: _RENAMES,
     ApprovalLoss.ROLLBACK_RUNNING: _ROLLBACK_RUNNING,
     ApprovalLoss.ANSWERS_CHANGED: _ANSWERS_CHANGED,
     ApprovalLoss.CLIENTS_AFFECTED: _CLIENTS_AFFECTED,
@@ -189,6 +195,8 @@ def _follows_observation(inputs: PlanInput, builder: PlanBuilder, gate: Gate) ->
     if state.withdraw is not None and gate.step in (gates.DELETE, gates.UNPROTECTED):
         return builder.policy.deletion is Deletion.AUTOMATIC
     transition = classify_gate(state, gate)
+    if transition is Transition.ATTACH and state.needs_take_over:
+        return builder.approvals.promotion is not None
     merged = gate.base_step in builder.approvals.steps
     # The rest of an approved step, which `capacity` had no room for, needs no second approval.
     remainder = transition is Transition.STEP and merged and strategy_traits(inputs.kind).object_per_revision

@@ -100,6 +100,8 @@ class _State(Protocol):
     def vetoedOffer(self) -> VetoedOffer | None: ...  # noqa: N802
     @property
     def is_replacing_rollback(self) -> bool: ...
+    @property
+    def needs_rename(self) -> bool: ...
 
 
 class ApprovalLoss(Enum):
@@ -113,6 +115,8 @@ class ApprovalLoss(Enum):
     CLIENTS_AFFECTED = auto()
     ANSWERS_CHANGED = auto()
     VETOED = auto()
+    RENAMES = auto()
+    """It retires the workload's name, and no policy has agreed to that."""
     ROLLBACK_RUNNING = auto()
     """It would replace a restored revision that is loading. Only a person knows whether that saves time."""
 
@@ -190,6 +194,10 @@ class Approvals:
             return None
         if state.vetoedOffer is not None and state.vetoedOffer.revision == state.offered:
             return ApprovalLoss.VETOED
+        if self.once:  # the gate that took its route over has stated the rest
+            return None
         if state.affectsClients == state.offered and not state.brokenStable:
             return ApprovalLoss.CLIENTS_AFFECTED
-        return ApprovalLoss.ROLLBACK_RUNNING if state.is_replacing_rollback else None
+        if state.is_replacing_rollback:
+            return ApprovalLoss.ROLLBACK_RUNNING
+        return ApprovalLoss.RENAMES if state.needs_rename else None

@@ -291,7 +291,7 @@ def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:
 
 def is_preapproved(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether this gate was approved earlier, through `gate: Once` or before a postponement."""
-    if state.stops_stable_first and state.candidate is None:
+    if state.stops_stable_first and state.candidate is None and state.postponed is not None:
         return False  # no earlier gate has stated this downtime
     if gate.base_step in state.approvals.carried_steps and not gate.renumbered:
         return True

@@ -15,6 +15,7 @@ from gitops_rollout.api.config_maps import SourceConfigMap
 from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.policy.calendar import Freeze
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.targets import TargetUse
@@ -138,6 +139,8 @@ class Desired:
     """The files that may hold a part of the policy, but were unreadable or refused."""
     objection: Problem | None = None
     """A doubt that the planner cannot see by itself, and that only a person's merge settles."""
+    derivation: Derivation | None = None
+    """The derived part of `policy`."""
     target_uses: tuple[TargetUse, ...] = ()
     """The requests that the user's own routes send to the outgoing revision."""
     services: tuple[FollowedService, ...] | None = None

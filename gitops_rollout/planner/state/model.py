@@ -15,10 +15,11 @@ from functools import cached_property, lru_cache
 from typing import Literal
 
 from gitops_rollout.api.json_values import Json, Object, text
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.api.policy.policy import Cleanup, Policy, Proof, Timeouts
 from gitops_rollout.api.policy.short_form import SHORT_POLICY
-from gitops_rollout.api.policy.strategy import Contract, Strategy
+from gitops_rollout.api.policy.strategy import Contract, Strategy, is_parallel
 from gitops_rollout.api.semantics.canonical import canonical_bytes
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.planner.state.abort import Abort, read_abort
@@ -39,6 +40,7 @@ from gitops_rollout.planner.state.stable_answers import StableAnswers
 from gitops_rollout.planner.state.time_limits import TimeLimits
 from gitops_rollout.planner.state.veto import Veto, VetoedOffer
 from gitops_rollout.workloads.routes.pools import Pool
+from gitops_rollout.workloads.validation.names import workload_stem
 
 StoredPartition = int | dict[str, int]
 """A partition as stored in the file: a number for a whole workload, or a map by component."""
@@ -87,6 +89,11 @@ class Accepted:
     controls: Object
     """The fields of the spec that are not part of a revision, such as replicas and partitions."""
     policy: Object
+    derived: Derivation | None = None
+    """The part of the policy that no document writes."""
+
+    def is_derived(self, field: str) -> bool:
+        return self.derived is not None and field in self.derived.fields
 
     @cached_property
     def parsed_policy(self) -> Policy:
@@ -236,6 +243,8 @@ class Graph:
     """The router-worker contracts that were declared while the source contained this revision."""
     released: tuple[str, ...] = ()
     """The components whose replica counts are omitted because a scaling adapter owns them."""
+    keepsCount: bool = False  # noqa: N815
+    """Whether the accepted count stays published on this object, because no autoscaler owns it yet."""
     omittedLabels: tuple[str, ...] = ()  # noqa: N815
     """The labels that its pod templates are published without, so that the controller sets them.
 
@@ -672,6 +681,20 @@ class State:
     def is_replacing_load(self) -> bool:
         """Return whether a newer revision is offered while a candidate of its own object keeps starting."""
         return self.phase is RolloutPhase.REPLACING and len(self.graphs) > 1
+
+    @property
+    def needs_take_over(self) -> bool:
+        """Whether the policy has a derived route that is not published yet. Only a merge publishes it."""
+        return self.accepted.is_derived("route") and (self.routed is None or self.routed.route is None)
+
+    @property
+    def needs_rename(self) -> bool:
+        """Whether the offered revision would retire the workload's own name, without `renames`."""
+        policy, stable = self.accepted.parsed_policy, self.graph(self.stable)
+        if policy.renames or not is_parallel(policy.strategy) or policy.strategy is Strategy.RECREATE:
+            return False
+        is_waiting = self.offered is not None and self.candidate is None
+        return is_waiting and stable is not None and workload_stem(stable.name) is None
 
     @property
     def is_replacing_rollback(self) -> bool:

@@ -259,9 +259,11 @@ def graph_controls(kind: Kind, controls: Object, graph: Graph) -> Object:
     """
     parallel = kind.parallel
     controls = revision_controls(kind, controls, graph.revision)
+    kept = kind.written_counts(controls) if graph.keepsCount and graph.stage != "leaving" else {}
     if parallel is not None and graph.replicas is not None:
         controls = parallel.with_replicas(controls, graph.replicas)
     if parallel is not None and graph.restart is not None and graph.restart == parallel.restart(controls):
         controls = parallel.without_restart(controls)
     autoscaled = observed_counts(controls).keys() - ({WHOLE} if graph.stage == "leaving" else set())
-    return kind.without_counts(controls, {*graph.released, *autoscaled})
+    controls = kind.without_counts(controls, {*graph.released, *autoscaled})
+    return kind.with_counts(controls, kept) if kept else controls

@@ -183,7 +183,7 @@ def _notes(before: Source, after: Source, changes: Sequence[ObjectChange]) -> di
     forecast = EditForecast(before, after)
     notes = {}
     for key in sorted(before.specs):
-        route = before.policy(key).policy.gateway if key in before.policies.revision_rollouts else None
+        route = before.policy(key).policy.gateway
         needs = summarize_needs(key, {"stable": (before.specs[key].text, NO_INJECTION)}, route)
         departing = key not in after.specs and key not in after.refused
         for held in new_dependencies.needed_by(key, needs, departing=departing):

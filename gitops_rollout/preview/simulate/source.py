@@ -22,14 +22,17 @@ from gitops_rollout.api.workload import Spec, WorkloadKey
 from gitops_rollout.infra.cache.content_cache import MemoryCache
 from gitops_rollout.infra.ports import NewCommit
 from gitops_rollout.planner.state.inputs import Desired
+from gitops_rollout.planner.state.model import State
 from gitops_rollout.preview.simulate.cluster.nodes import Node, build_nodes
 from gitops_rollout.preview.simulate.mistakes import Mistake, with_mistake
 from gitops_rollout.preview.simulate.repository import MemoryRepository
 from gitops_rollout.preview.simulate.source_edits import SourceEdits, with_unmatched_selector
-from gitops_rollout.reconcile.desired_state import build_desired_state
+from gitops_rollout.reconcile.desired_state import DesiredState, build_desired_state
 from gitops_rollout.source.cached_parser import CachedParser
 from gitops_rollout.source.classify.classification import ParseOptions
 from gitops_rollout.source.config_maps import bind_spec, find_config_map
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.subject import NO_CLUSTER
 from gitops_rollout.source.parsed_source import Source, unreachable_source
 from gitops_rollout.source.reader import SourceReader
 from gitops_rollout.source.unversioned_config import warn_of_unversioned_config
@@ -64,12 +67,36 @@ class SourceState:
     """BEFORE, AFTER or THIRD."""
     commit: str
     desired: Desired
-    """The workload's spec and policy, as the planner receives them."""
+    """The workload's spec, and its policy as far as it can be derived without a cluster."""
     replicas: int | None = None
     """A replica count that overrides the manifest's, if any."""
     parsed: Source = field(default_factory=lambda: _NO_OTHER_OBJECTS, compare=False, repr=False)
     """The whole source, with the objects besides the workload."""
     mistake: Mistake | None = None
+    _kept: dict[str, Desired] = field(default_factory=dict, init=False, compare=False, repr=False)
+
+    def desired_for(self, state: State | None) -> Desired:
+        """Return `desired` with the derived fields that a pass finds in `state`."""
+        if self.desired.derivation is None or self.desired.spec is None:
+            return self.desired
+        inputs = repr(state and (state.accepted, state.offered, state.candidate, state.needs_take_over))
+        if inputs not in self._kept:
+            self._kept[inputs] = self._with_spec(
+                self._desired_state.for_workload(self.desired.spec.key, state)
+            )
+        return self._kept[inputs]
+
+    def derive(self, state: State, cluster: ClusterFacts | None) -> Desired:
+        if self.desired.derivation is None or self.desired.spec is None:
+            return self.desired
+        return self._with_spec(self._desired_state.for_new_revision(self.desired.spec.key, state, cluster))
+
+    @property
+    def _desired_state(self) -> DesiredState:
+        return build_desired_state(self.parsed, _PIPELINE, self.parsed.specs, {})
+
+    def _with_spec(self, desired: Desired) -> Desired:
+        return replace(desired, spec=self.desired.spec)
 
     def __str__(self) -> str:
         name = self.name if self.replicas is None else f"{self.name} with {plural(self.replicas, 'replica')}"
@@ -174,7 +201,9 @@ class SimulatedSource:
             raise NotPlayable(*explained.problems)
 
     def _desired(self, source: Source) -> Desired:
-        desired = build_desired_state(source, _PIPELINE, (self.key,), {}).for_workload(self.key)
+        desired = build_desired_state(source, _PIPELINE, (self.key,), {}).for_new_revision(
+            self.key, None, NO_CLUSTER
+        )
         if self.versions_config_maps and desired.spec is not None:
             return replace(desired, spec=self._bind_config_maps(source))
         return desired

@@ -3,6 +3,7 @@
 Start with `decide`, which applies all of them in order. They read the cluster and Git only through the
 protocols in `surroundings`.
 
+- `derived_policy` derives the policy for a revision that is first offered.
 - `controller_hold` stops a rollout that its controller's version cannot continue safely.
 - `former_names` postpones a restart that a kustomize rename would cause.
 - `recorded_budgets` leaves Grove's update budgets where an earlier release recorded them.

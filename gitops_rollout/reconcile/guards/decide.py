@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from gitops_rollout.api.errors import Refused
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.output.gates.branches import without_drafts
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.controller_profile import select_profile
@@ -18,6 +19,7 @@ from gitops_rollout.reconcile.guards.config_warning import note_unversioned_conf
 from gitops_rollout.reconcile.guards.controller_hold import hold_for_profile
 from gitops_rollout.reconcile.guards.count_guard import guard_released_counts
 from gitops_rollout.reconcile.guards.deferred_edits import defer_edits
+from gitops_rollout.reconcile.guards.derived_policy import derive_if_due, keep_derivation_due
 from gitops_rollout.reconcile.guards.dry_run import hold_refused_step, refuse_controls, retry_controls
 from gitops_rollout.reconcile.guards.former_names import keep_former_names
 from gitops_rollout.reconcile.guards.idle_routes import start_routes_idle
@@ -136,27 +138,15 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
     A rule that stops a step adds a `Hold` to the input and plans again, so the planner alone decides which
     gates are exempt, such as those of an abort. If no rule objects, the planner runs once.
     """
+    before, given = published.file.state, (inputs, published)
     key = inputs.key
     git = surroundings.git
     cluster = surroundings.cluster
     open_gates = partial(_list_open_gates, git, inputs)
     location = WorkloadLocation(git.output.repository, git.output.root, key, inputs.kind)
 
-    # If the source is unreadable, the last recorded commit stays.
-    source_commit = inputs.source_commit or published.file.state.accepted.commit
-    # Continue a rollout with the controller version that it began with.
-    kind = select_profile(inputs.kind, published, git.gates_of(key))
-    inputs = replace(inputs, source_commit=source_commit, kind=kind)
-    # Hold a rollout that this version cannot continue safely.
-    inputs, profile_warnings = hold_for_profile(inputs, published, cluster, open_gates)
-    # Leave Grove's budgets where an earlier release recorded them.
-    inputs = keep_recorded_budgets(inputs, published)
-    # Postpone a restart that a kustomize rename would cause.
-    inputs, rename_warnings = keep_former_names(inputs, published, git.source)
-    # Start a route without requests if its policies apply late.
-    inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
-    # Add the verdicts of earlier pipelines.
-    inputs = surroundings.earlier_environments.add_order(inputs, git.source)
+    inputs, warnings = _prepare(inputs, published, surroundings)
+    kind = inputs.kind
     # Add the facts from the cluster and from metrics, and the room that other rollouts are freeing.
     observed, trial_plan = observe_with_freed_room(inputs, surroundings)
     # Record an emergency stop. An abort may need facts that a rollout does not.
@@ -170,16 +160,24 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
 
     all_rules = _Case(len(_PLAN_RULES), inputs, trial_plan, published, surroundings, location, git, cluster)
 
-    def plan_and_render(inputs: PlanInput, precomputed: Plan | None = None) -> RenderedPlan:
-        planned = all_rules.plan(inputs, precomputed)
+    def render(inputs: PlanInput, planned: Plan) -> RenderedPlan:
+        planned = keep_derivation_due(inputs, before, planned)
         config_warnings = note_unversioned_config(surroundings.pipeline, git.source, inputs, planned)
-        if notes := (*profile_warnings, *config_warnings, *rename_warnings):
+        if notes := (*warnings, *config_warnings):
             planned = replace(planned, notes=(*planned.notes, *notes))
         if marks or inputs.stop:
             planned = replace(planned, stop=inputs.stop, marks=marks)
         return render_plan(kind, key, planned, published, (inputs.source_commit, inputs.now))
 
-    rendered = plan_and_render(inputs, trial_plan)
+    def plan_and_render(inputs: PlanInput) -> RenderedPlan:
+        return render(inputs, all_rules.plan(inputs))
+
+    planned = all_rules.plan(inputs, trial_plan)
+    # Begin again if a new revision gets other defaults than those that are stored.
+    if derived := derive_if_due(inputs, before, planned.state, surroundings):
+        fresh = replace(given[0], desired=replace(derived, holds=given[0].desired.holds))
+        return decide(fresh, given[1], replace(surroundings, derive=None))
+    rendered = render(inputs, planned)
     judge = surroundings.judge_step
     if judge is None:
         return rendered
@@ -197,6 +195,30 @@ def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundi
         inputs.now,
     )
     return retry_controls(rendered, inputs) if refused else rendered
+
+
+def _prepare(
+    inputs: PlanInput, published: PublishedState, surroundings: Surroundings
+) -> tuple[PlanInput, tuple[Problem, ...]]:
+    """Apply the rules that change the planner's input before anything is observed. Also return warnings."""
+    key, git, cluster = inputs.key, surroundings.git, surroundings.cluster
+    open_gates = partial(_list_open_gates, git, inputs)
+    # If the source is unreadable, the last recorded commit stays.
+    source_commit = inputs.source_commit or published.file.state.accepted.commit
+    # Continue a rollout with the controller version that it began with.
+    kind = select_profile(inputs.kind, published, git.gates_of(key))
+    inputs = replace(inputs, source_commit=source_commit, kind=kind)
+    # Hold a rollout that this version cannot continue safely.
+    inputs, profile_warnings = hold_for_profile(inputs, published, cluster, open_gates)
+    # Leave Grove's budgets where an earlier release recorded them.
+    inputs = keep_recorded_budgets(inputs, published)
+    # Postpone a restart that a kustomize rename would cause.
+    inputs, rename_warnings = keep_former_names(inputs, published, git.source)
+    # Start a route without requests if its policies apply late.
+    inputs = start_routes_idle(inputs, published_route(published.file.state), git, cluster)
+    # Add the verdicts of earlier pipelines.
+    inputs = surroundings.earlier_environments.add_order(inputs, git.source)
+    return inputs, (*profile_warnings, *rename_warnings)
 
 
 def _list_open_gates(git: GitView, inputs: PlanInput) -> Mapping[str, str]:

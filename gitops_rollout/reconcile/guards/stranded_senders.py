@@ -21,7 +21,7 @@ from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.planner.traffic.routing import wanted_route
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader, GitView
 from gitops_rollout.reconcile.objects.published_senders import read_kept_objects
-from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
+from gitops_rollout.source.parsed_source import ObjectKey
 from gitops_rollout.source.passthrough import pod_selectors, selectors
 from gitops_rollout.source.passthrough.edits.finder import key_of_kept
 from gitops_rollout.source.passthrough.selectors import Stranded
@@ -75,7 +75,7 @@ def check_senders(
         for kept in state.kept
         if kept.excludes_others or kept.revision == offered.id
     )
-    ignored = _replaced_objects(source, key, state) | removed
+    ignored = selectors.replaced_objects(source, key, wanted_route(state)) | removed
     live_senders = observer.senders.read(key.namespace) if observer and reads_cluster else LiveSenders()
     unreadable += live_senders.unreadable
     senders = selectors.list_senders(build_finder(snapshot, key, state, live_senders), before, after)
@@ -98,22 +98,11 @@ def check_senders(
 
 
 def build_finder(snapshot: GitView, key: WorkloadKey, state: State, live: LiveSenders) -> InboundFinder:
-    replaced = _replaced_objects(snapshot.source, key, state)
+    replaced = selectors.replaced_objects(snapshot.source, key, wanted_route(state))
     followed = {service.name for service in state.followed_services}
     return InboundFinder(
         (snapshot.senders, *live.indexes), key.namespace, replaced, wanted_route(state), followed
     )
-
-
-def _replaced_objects(source: Source, key: WorkloadKey, state: State) -> frozenset[ObjectKey]:
-    """Return the objects that the generated ones replace. The accepted policy stands in for a refused one."""
-    route = wanted_route(state)
-    declared = selectors.replaced_objects(source, key)
-    if route is None or not route.replaces:
-        return declared
-    replaced = {route_key(key.namespace, each.route_kind, each.replaces) for each in route.routes}
-    server = source.unshared_server_key(key, route)
-    return declared | (replaced if server is None else {*replaced, server})
 
 
 def _find_stale_selectors(

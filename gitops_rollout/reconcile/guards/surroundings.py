@@ -16,10 +16,11 @@ from gitops_rollout.cluster.observe.read_results import Listed, Live
 from gitops_rollout.cluster.observe.senders import SenderReader
 from gitops_rollout.output.listing import Output
 from gitops_rollout.planner.plan import Plan
-from gitops_rollout.planner.state.inputs import PlanInput
+from gitops_rollout.planner.state.inputs import Desired, PlanInput
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.guards.dry_run import JudgeStep
 from gitops_rollout.reconcile.objects.passthrough import PassThrough
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.passthrough.pod_selectors import PodSelector
 from gitops_rollout.source.passthrough.reference_index import ReferenceIndex
@@ -96,6 +97,8 @@ class Surroundings:
     """None if the pipeline has no cluster."""
     judge_step: JudgeStep | None = None
     """None if the pipeline makes no dry runs."""
+    derive: Callable[[ClusterFacts | None], Desired] | None = None
+    """Returns the workload's desired state with a newly derived policy."""
     earlier_environments: EarlierEnvironments = field(default_factory=EarlierEnvironments)
     unread_crds: Collection[str] = ()
     """The kinds that are validated against the bundled schema because the cluster's CRD is unknown."""

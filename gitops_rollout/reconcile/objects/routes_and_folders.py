@@ -34,6 +34,7 @@ from gitops_rollout.reconcile.objects.shared_routes import UserRoutes, divide_ro
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.source.parsed_source import ObjectKey, route_key
 from gitops_rollout.source.passthrough.followed_services import list_addresses
+from gitops_rollout.source.passthrough.selectors import replaced_objects
 from gitops_rollout.workloads.registry import exposure_of
 from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules
 from gitops_rollout.workloads.routes.kthena import selection
@@ -157,7 +158,9 @@ def _read_users_files(
     return {path: raw for path, raw in files.items() if path not in generated}
 
 
-def find_dead_backend(snapshot: Snapshot, key: WorkloadKey, published: PublishedState) -> Problem | None:
+def find_dead_backend(
+    snapshot: Snapshot, key: WorkloadKey, published: PublishedState, wanted: Gateway | None
+) -> Problem | None:
     """Return a problem if an HTTPRoute would be handed back with a backend that a rollout has deleted."""
     state = published.file.state
     gateway = routing.published_route(state)
@@ -168,9 +171,10 @@ def find_dead_backend(snapshot: Snapshot, key: WorkloadKey, published: Published
     source = snapshot.source
     kept = {("Service", service.name) for service in state.followed_services}
     deleted = exposure_of(stable.text, key, stable.injection).generated - kept
+    replaced = replaced_objects(source, key, wanted)
     for generated in gateway.routes:
         route = route_key(key.namespace, generated.route_kind, generated.replaces)
-        if route not in source.passthrough or route in source.replaced_route_keys(key):
+        if route not in source.passthrough or route in replaced:
             continue
         for kind, name in sorted(
             backends_of(list_rules(source.passthrough[route].value), key.namespace) & deleted

@@ -20,7 +20,7 @@ from gitops_rollout.api.settings.locations import folders_overlap
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.cluster.sync_tools.syncers import HELM_RELEASE, Syncer, SyncTools, tool_object
 from gitops_rollout.output.render.flux import PART_LABEL
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.kustomize.post_build import POST_BUILD
 from gitops_rollout.source.lint.manifests.sync_fields import DESTINATION_FIELDS
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output

@@ -9,8 +9,8 @@ from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.preview.diff.hand_over import review_repository
 from gitops_rollout.setup.deploy.carried import find_predecessors
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.settings import Notes
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.manifests.sync_objects import syncs_output
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.passthrough.reference_index import key_of

@@ -39,9 +39,9 @@ from gitops_rollout.setup.deploy.source_objects import (
 )
 from gitops_rollout.setup.deploy.sync import SyncSetup, SyncTool, build_request_rights, build_sync_setup
 from gitops_rollout.setup.live_metrics import is_service_address
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.home import HomeChoice, list_places, place_of
 from gitops_rollout.setup.proposal.settings import Notes
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.survey.units import dns_label

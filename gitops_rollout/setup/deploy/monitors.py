@@ -18,9 +18,9 @@ from gitops_rollout.api.policy.strategy import is_parallel
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy import shipped
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.setup.proposal.server_ports import find_port
 from gitops_rollout.setup.proposal.settings import Notes
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.server_ports import find_port
 from gitops_rollout.workloads.modelserving.observation.pod_labels import LABEL_DOMAIN, find_server_container
 from gitops_rollout.workloads.modelserving.revision.canonical_form import roles_by_name
 from gitops_rollout.workloads.observation.pod_labels import PodLabels

@@ -11,8 +11,8 @@ from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy import shipped
 from gitops_rollout.setup.deploy.monitors import build_monitor, fit_monitor
 from gitops_rollout.setup.deploy.pod_settings import PodSettings, list_urls
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.settings import Notes
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 
 NAMESPACE = "gitops-rollout"
 SETTINGS_FILE = "service/gitops-rollout.yaml"

@@ -8,7 +8,7 @@ from gitops_rollout.api.json_values import Object, mapping, name_of, namespace_o
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.deploy.monitors import MONITOR_KINDS, needs_labels
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.workload_mentions import read_manifest_like

@@ -35,7 +35,7 @@ from gitops_rollout.setup.deploy.carried import (
     carry_to_flux,
     find_predecessors,
 )
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from gitops_rollout.source.lint.manifests.sync_objects import find_repository
 from gitops_rollout.source.parsed_source import Source

@@ -21,8 +21,6 @@ from gitops_rollout.cluster.observe.observer import ClusterObserver
 from gitops_rollout.cluster.observe.read_results import Unreadable
 from gitops_rollout.cluster.observe.routing.kthena_router import check_no_rival_route, check_pods_served
 from gitops_rollout.cluster.observe.routing.route_acceptance import (
-    NamespacedName,
-    ParentRef,
     is_kthena_router,
 )
 from gitops_rollout.planner.state.facts import Answer, Finding
@@ -33,6 +31,8 @@ from gitops_rollout.setup.doctor.sync_checks import check_sync_tools
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import workload_ref
 from gitops_rollout.workloads.revisions.workload_objects import is_workload_manifest
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName
 from gitops_rollout.workloads.routes.kthena.selection import (
     ENTRY_LABEL,
     NAME_LABEL,

@@ -41,7 +41,7 @@ from gitops_rollout.setup.deploy.monitors import (
 )
 from gitops_rollout.setup.doctor.fleet import Fleet
 from gitops_rollout.setup.doctor.series_probe import SeriesProbe
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.registry import workload_ref
 
 _NO_SERVER = "no Prometheus is configured: add one under `metrics:` in the settings"

@@ -16,7 +16,6 @@ from gitops_rollout.api.settings.settings import Pipeline, Settings
 from gitops_rollout.cluster.observe.observer import TRAFFIC_KINDS
 from gitops_rollout.cluster.observe.room import volcano
 from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER
-from gitops_rollout.cluster.observe.routing.route_acceptance import ParentRef
 from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.setup.doctor.fleet import Fleet
 from gitops_rollout.workloads.changes.references import find_config_maps
@@ -24,6 +23,7 @@ from gitops_rollout.workloads.protocol import ROUTER
 from gitops_rollout.workloads.registry import kind_of
 from gitops_rollout.workloads.revisions.workload_objects import is_published_workload
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
 
 ResourceLookup = Callable[[str, str], str]
 """Maps an API version and a kind to the resource name, or to an empty string if the cluster lacks it."""

@@ -31,9 +31,9 @@ from gitops_rollout.setup.deploy.service import NAMESPACE, SETTINGS_FILE
 from gitops_rollout.setup.deploy.sync import SyncTool, detect_sync_tool
 from gitops_rollout.setup.live_cluster import read_cluster
 from gitops_rollout.setup.planner import ReadCluster
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.home import HomeChoice, describe_home, list_installed
 from gitops_rollout.setup.proposal.result import Proposal
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from gitops_rollout.source.survey.units import contains
 

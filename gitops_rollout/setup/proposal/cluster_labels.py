@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import at, mapping, name_of, namespace_of, text
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 
 Labels = Mapping[str, str]
 _CLUSTER_LABELS = ("cluster", "cluster_name", "cluster_id", "k8s_cluster", "k8s_cluster_name", "kube_cluster")

@@ -4,8 +4,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.order import is_production
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.units import environment_rank
 
 PLACE_FIELDS = ("cluster", "syncCluster")

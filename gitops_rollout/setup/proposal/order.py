@@ -12,8 +12,8 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.setup.proposal.layout import Environment
 from gitops_rollout.setup.proposal.settings import Notes
-from gitops_rollout.setup.proposal.steps import total_size
 from gitops_rollout.source.counterparts import infer_counterparts
+from gitops_rollout.source.derivation.steps import total_size
 from gitops_rollout.source.survey.units import DEFAULT_PIPELINE, environment_rank
 from gitops_rollout.workloads.registry import kind_named
 

@@ -1,33 +1,16 @@
-"""Decide whether to propose the probe, and find the pod ports that the service must reach for it."""
+"""Advise on the probe, and find the pod ports that the service must reach for it."""
 
 import json
 import re
 
-from gitops_rollout.api.json_values import Object, at, mapping
+from gitops_rollout.api.json_values import at
 from gitops_rollout.api.policy.policy import Policy
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.setup.proposal.routes import RouteFinder
 from gitops_rollout.workloads.protocol import Kind
-from gitops_rollout.workloads.routes.kthena.selection import needs_prefill_partner, role_endpoints
+from gitops_rollout.workloads.routes.kthena.selection import role_endpoints
 
-PROBE_CHECK: Object = {"preset": "probe", "onFailure": "Rollback"}
-STRICT_PROBE_CHECK: Object = {"preset": "probe", "maxRatio": 2, "onFailure": "Rollback"}
-"""For a policy that limits latencies relative to stable's, and would stop such a candidate later anyway."""
 _API_KEY = re.compile(r"--api-key|(VLLM|SGLANG|LLAMA)_API_KEY")
 _RUNTIME_ADAPTERS = re.compile(r"\bVLLM_ALLOW_RUNTIME_LORA_UPDATING\b")
-_TLS = re.compile(r"--ssl[-_]cert-?file")
-_SIDECAR = re.compile(r"llm-d-\S*sidecar")
-"""The image of llm-d's proxy in front of decode. It uses TLS unless it is told not to."""
-
-
-def can_answer_probe(finder: RouteFinder, spec: Spec) -> bool:
-    """Return whether the pods that a route selects can each answer a plain HTTP request alone."""
-    servers = finder.source.passthrough.router_objects.servers
-    written = json.dumps(spec.text)
-    uses_tls = _TLS.search(written) or (_SIDECAR.search(written) and "secure-proxy=false" not in written)
-    return not uses_tls and not any(
-        needs_prefill_partner(mapping(servers[name].get("spec"))) for name in finder.model_servers(spec)
-    )
 
 
 def needs_key(spec: Spec) -> bool:
@@ -36,9 +19,7 @@ def needs_key(spec: Spec) -> bool:
 
 def advise_on_key(spec: Spec) -> tuple[str, ...]:
     """Return a note if the engine asks for an API key."""
-    note = (
-        "Its engine has an API key. Name the key's file under cluster.probeKeys, or the probe holds rollouts."
-    )
+    note = "Its engine has an API key. Name the key's file under cluster.probeKeys, or no answer is tested."
     return (note,) if needs_key(spec) else ()
 
 

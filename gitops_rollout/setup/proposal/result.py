@@ -11,9 +11,9 @@ from gitops_rollout.api.settings.parsing import read_settings
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.setup.proposal.canary import Canary
+from gitops_rollout.setup.proposal.advice import ProposedCanary
 from gitops_rollout.setup.proposal.home import HomeChoice
-from gitops_rollout.setup.proposal.routes import GatewayChoice
+from gitops_rollout.source.derivation.routes import GatewayChoice
 from gitops_rollout.source.passthrough.sync_review import SyncHold
 
 
@@ -71,7 +71,7 @@ class WorkloadProposal:
 
     pipeline: str
     key: WorkloadKey
-    canary: Canary | None
+    canary: ProposedCanary | None
     """None if the workload keeps the policy that it has."""
     file: str = ""
     objections: tuple[str, ...] = ()
@@ -81,7 +81,7 @@ class WorkloadProposal:
 
     def to_json(self) -> Object:
         """Describe it for `init -o json`."""
-        canary = self.canary or Canary(self.key)
+        canary = self.canary or ProposedCanary(key=self.key)
         return {
             "pipeline": self.pipeline,
             "namespace": self.key.namespace,

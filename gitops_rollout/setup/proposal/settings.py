@@ -9,8 +9,8 @@ from gitops_rollout.api.impact import Verdict
 from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, text
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.layout import Environment
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import NO_NAMESPACE
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import known_kinds, workload_ref

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 
+from gitops_rollout.api.duration import format_duration
 from gitops_rollout.api.metrics.engines import TITLES
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.setup.proposal.canary import Canary
-from gitops_rollout.setup.proposal.policy_file import SOAK
+from gitops_rollout.setup.proposal.advice import ProposedCanary
 from gitops_rollout.setup.proposal.result import Proposal, WorkloadProposal
 from gitops_rollout.workloads.registry import workload_ref
 
@@ -39,7 +39,7 @@ def summarize(proposal: Proposal) -> Iterator[tuple[str, list[str]]]:
     if is_brief and any(map(_has_generated_route, proposal.workloads)):
         yield (
             "Routes",
-            ["Each policy names its route. Send your clients through it before the first rollout."],
+            ["If a policy describes a new route, send your clients through it before the first rollout."],
         )
     if proposal.workloads:
         yield (
@@ -99,8 +99,10 @@ def _verdict(workload: WorkloadProposal) -> str:
     return f"Parallel canary, {cost}{', and has NO ROOM for that' if canary.lacks_room else ''}"
 
 
-def _describe(canary: Canary) -> Iterator[str]:
-    length = "each until its checks pass" if canary.has_auto_soak else f"{SOAK} each"
+def _describe(canary: ProposedCanary) -> Iterator[str]:
+    soak = f"for {format_duration(canary.soak)}" if canary.soak else "until your next merge"
+    soak = "until its checks pass" if canary.has_auto_soak else soak
+    length = f"each {soak}"
     if canary.route is not None and canary.route.is_service:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
         yield f"Steps: {percentages} of the replicas, behind {canary.route.title}; {length}."
@@ -109,37 +111,28 @@ def _describe(canary: Canary) -> Iterator[str]:
     elif canary.route is not None:
         weights = ", ".join(f"{step.weight}%" if step.weight else "x-canary header" for step in canary.steps)
         yield f"Steps: {weights} of the traffic, through {canary.route.title}; {length}."
-        yield "Before the first rollout, the gate `attach` publishes the generated route. " + (
-            "It needs a merge only if another route competes for its traffic."
-            if canary.has_cluster_proof
-            else "That takes one merge, or two if it replaces your route."
-        )
+        yield "The gate `attach` publishes the generated route, at the latest with the first rollout."
         yield from canary.route.notes
     elif len(canary.steps) > 1:
         percentages = ", ".join(f"{step.percent}%" for step in canary.steps)
         yield f"Steps: {percentages} of the replicas; {length}. Traffic follows the replicas."
     elif canary.steps and not canary.capacity.accepts_downtime:
-        length = "until its checks pass" if canary.has_auto_soak else f"for {SOAK}"
-        yield f"Steps: a new replica shares the traffic with the old one {length}."
+        yield f"Steps: a new replica shares the traffic with the old one {soak}."
     if canary.merges is not None:
         yield _describe_merges(canary, canary.merges)
     if canary.has_probe:
-        yield "Probe: test requests before any traffic, from inside the cluster. A failure rolls back."
+        when = "before any traffic" if canary.route else "as soon as a new pod is ready"
+        yield f"Probe: test requests {when}, from inside the cluster. A failure rolls back."
     if canary.checks is not None:
-        effect = "A failure rolls back" if canary.checks.rolls_back else "Gates show them to the reviewer"
         measured = "the time per token" if canary.checks.has_only_means else "errors and latency"
-        yield f"Checks: {measured} of {TITLES[canary.checks.engine]}. {effect}."
+        yield f"Checks: {measured} of {TITLES[canary.checks.engine]}. A failure rolls back."
 
 
-def _describe_merges(canary: Canary, merges: int) -> str:
+def _describe_merges(canary: ProposedCanary, merges: int) -> str:
     bound = "up to " if (canary.is_autoscaled or canary.is_planned) and merges > 1 else ""
     first = ", and one more for the first, which deletes the original graph" if canary.merges_address else ""
     count = f"Merges: {bound}{merges} for each new revision{first}."
-    if merges <= 1 or (canary.checks is None and not canary.has_probe):
-        return count
-    if canary.has_cluster_proof:
-        return f"{count} With --approve-once, 1."
-    return f"{count} With --context, 1 per step; add --approve-once for 1 in all."
+    return f"{count} With --context, 1." if merges > 1 and not canary.has_cluster_proof else count
 
 
 def _limitations(workload: WorkloadProposal) -> Iterator[str]:

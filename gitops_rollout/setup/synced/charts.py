@@ -13,7 +13,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.chart_repositories import ChartRepository
 from gitops_rollout.api.settings.settings import Pipeline
 from gitops_rollout.setup.policies import read_as_workloads
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.helm.archives import Chart, iter_files
 from gitops_rollout.source.helm.capabilities import list_mentioned_apis
 from gitops_rollout.source.helm.chart_files import parse_chart_files

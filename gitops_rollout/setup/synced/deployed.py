@@ -6,11 +6,11 @@ from contextlib import suppress
 from gitops_rollout.api.json_values import Object, at, sequence
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.setup.policies import OVERLAY_FOLDER
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.layout import SAMPLE_REASON
 from gitops_rollout.setup.proposal.result import LeftOut, Request
 from gitops_rollout.setup.proposal.settings import Notes
 from gitops_rollout.setup.synced.takeover import Takeover, leave_out, list_overlays
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.file_discovery import is_within, parent_folder
 from gitops_rollout.source.kustomize.kustomization_file import NotBuilt
 from gitops_rollout.source.model_servers import mentions_engine

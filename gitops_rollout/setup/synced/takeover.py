@@ -17,12 +17,12 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.cluster.sync_tools.owners import marks_of
 from gitops_rollout.setup.policies import OVERLAY_FOLDER
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.result import LeftOut, Request
 from gitops_rollout.setup.remote_charts import FETCH_COMMAND
 from gitops_rollout.setup.synced import charts
 from gitops_rollout.setup.synced.charts import NotReleased
 from gitops_rollout.setup.synced.overlays import BUILD_FOLDER, NotReproduced, OverlayWriter, Take
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.file_discovery import parent_folder
 from gitops_rollout.source.helm.origins.parent_charts import CHART_FILE
 from gitops_rollout.source.helm.release import resolve_path

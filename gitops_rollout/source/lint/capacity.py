@@ -20,7 +20,7 @@ def capacity_warnings(forecast: StepForecast) -> Iterator[Problem]:
     if forecast.policy.strategy is Strategy.RECREATE and (count := forecast.counts.get(WHOLE, 0)) > 1:
         message = (
             f"Recreate stops all {count} replicas at once. To replace them one at a time, write strategy: "
-            f"Parallel, renames: Accepted and {NO_SURGE}"
+            f"Parallel and {NO_SURGE}"
         )
         yield Problem(path="strategy", code="NONE_READY", message=message)
     if not strategy_traits(forecast.kind).object_per_revision or forecast.stops_stable_first:

@@ -57,12 +57,9 @@ def document_warnings(fields: PolicySpec) -> Iterator[Problem]:
         for index, check in enumerate(checks):
             for reason in why_cannot_fail(check):
                 yield _warn(f"{path}[{index}]", check, reason, "CHECK_CANNOT_FAIL")
-    if all(step.is_written("checks") for step in steps):
-        used = {check.name for step in steps for check in step.checks}
+    if all(step.is_written("checks") and not step.checks for step in steps):
         for index, check in enumerate(fields.default_checks):
-            if check.name not in used:
-                reason = "every step has its own checks, which replace this list; add it to theirs"
-                yield _warn(f"checks[{index}]", check, reason)
+            yield _warn(f"checks[{index}]", check, "every step turns it off with `checks: []`; remove it")
 
 
 def check_warnings(forecast: StepForecast, context: LintContext) -> Iterator[Problem]:

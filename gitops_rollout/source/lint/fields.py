@@ -7,13 +7,13 @@ replica counts and engines, and have their own modules.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from gitops_rollout.api.json_values import at, mapping
 from gitops_rollout.api.policy.gateway import Backend
-from gitops_rollout.api.policy.gateway_schema import GatewayModel, parse_backend
-from gitops_rollout.api.policy.merge import PolicyDocument, merge_documents
+from gitops_rollout.api.policy.gateway_schema import GatewayModel
+from gitops_rollout.api.policy.merge import PolicyDocument
 from gitops_rollout.api.policy.parsing import RevisionRollout
 from gitops_rollout.api.policy.policy import (
     MAX_FORMER_STABLES,
@@ -50,11 +50,21 @@ class PolicyUse:
     observed: bool | None
     """Whether the pipeline observes its cluster; None without settings."""
     load_spec: Callable[[WorkloadKey], Spec]
+    load_policy: Callable[[WorkloadKey], Policy]
 
     @cached_property
     def policy(self) -> Policy:
-        """The merged policy, without its route."""
-        return merge_documents(self.documents, observed=bool(self.observed)).policy
+        """The first workload's policy. The derived fields of the others may differ."""
+        return self.load_policy(self.workloads[0])
+
+    def split(self) -> Iterator[PolicyUse]:
+        """Yield a use for each workload."""
+        yield self._first
+        yield from (replace(self, workloads=[key]) for key in self.workloads[1:])
+
+    @cached_property
+    def _first(self) -> PolicyUse:
+        return replace(self, workloads=self.workloads[:1])
 
     def documents_that_set(self, attribute: str) -> list[tuple[PolicyDocument, PolicySpec]]:
         """Return the documents that set a field, with their fields. The first one counts."""
@@ -68,7 +78,9 @@ class PolicyUse:
     def gateway(self) -> GatewayModel | None:
         """The written settings of the route; None without a route."""
         first = self.documents[0]
-        return first.routing.gateway if isinstance(first, RevisionRollout) and first.routing else None
+        if isinstance(first, RevisionRollout) and first.routing:
+            return first.routing.gateway
+        return GatewayModel() if self.policy.gateway else None
 
     @property
     def steps(self) -> Sequence[Step]:
@@ -146,14 +158,6 @@ def _cannot_end_early(use: PolicyUse, own_soak: str | None) -> bool:
     return bool(steps) and not any(step.may_end_early(use.policy.proof) for step in steps)
 
 
-def _loses_checks_to_inherited_steps(use: PolicyUse) -> bool:
-    """Return whether steps of another document replace the checks. `checks.py` covers one document."""
-    _, written = use.documents_that_set("default_checks")[0]
-    on_steps = {check.name for step in use.steps for check in step.checks}
-    lost = any(check.name not in on_steps for check in written.default_checks)
-    return lost and not written.is_written("steps") and _every_step_sets(use, "checks")
-
-
 def _has_release_groups(use: PolicyUse) -> bool:
     return bool(use.policy.release_groups or use.load_spec(use.workloads[0]).controls.get("releaseGroups"))
 
@@ -175,7 +179,7 @@ def _has_operator_pool(use: PolicyUse) -> bool:
 
 
 _PARALLEL_ONLY = "it applies only to parallel rollouts; write strategy: Parallel, or remove it"
-_WHOLE = "under strategy Whole, the default, the operator updates the whole graph at once"
+_WHOLE = "under strategy Whole, the operator updates the whole graph at once"
 _MANUAL = "the cluster is not watched under Manual proof; write proof: Cluster, or remove it"
 _NO_EVIDENCE = (
     "soak: Auto ends early only under Cluster proof, with metric presets and no custom query. "
@@ -265,12 +269,6 @@ RULES: tuple[Rule, ...] = (
         "these gates also confirm which pods serve; write strategy: Parallel and a route, or remove it",
     ),
     Rule(
-        "checks",
-        "default_checks",
-        _loses_checks_to_inherited_steps,
-        "every inherited step has its own checks, which replace this list; write the steps here, too",
-    ),
-    Rule(
         "rollbackWindow",
         "rollback_window",
         lambda use: use.policy.rollback_window > MAX_FORMER_STABLES,
@@ -310,7 +308,7 @@ RULES: tuple[Rule, ...] = (
     Rule(
         "gateway.endpointPicker",
         "",
-        lambda use: use.gateway and parse_backend(use.gateway.backend) is Backend.SERVICE,
+        lambda use: use.policy.gateway and use.policy.gateway.backend is Backend.SERVICE,
         "a Service has no endpoint picker; write backend: InferencePool, or remove it",
     ),
     Rule(
@@ -348,7 +346,8 @@ def lint_fields(
             if (document := _document_that_counts(use, rule)) is not None and id(document) not in exempt_ids:
                 uses_by_field.setdefault((id(document), rule), (document, []))[1].append(use)
     for (_, rule), (document, its_uses) in uses_by_field.items():
-        if all(map(rule.is_ignored, its_uses)) and not any(is_refused(use.workloads[0]) for use in its_uses):
+        is_ignored = all(rule.is_ignored(single) for use in its_uses for single in use.split())
+        if is_ignored and not any(is_refused(use.workloads[0]) for use in its_uses):
             names = first_few(sorted(workload_ref(key) for use in its_uses for key in use.workloads))
             path, message = f"spec.{rule.path}", f"{names}: {rule.message}"
             yield Problem(document.file, document.document, path, FIELD_INEFFECTIVE, message)

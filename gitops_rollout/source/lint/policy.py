@@ -103,6 +103,8 @@ def lint_workload(
         named = replace(warning, message=f"{workload_ref(spec.key)}: {warning.message}")
         document = documents_by_field.get(field_of(warning))
         # No document sets the field, so it has its default: point at the workload's spec.
+        if document is None and field_of(warning) in ("steps", "checks", "capacity"):
+            continue  # they are derived, so nobody has asked for what they cannot do
         if document is None:
             yield replace(named, file=spec.file, document=spec.document, path="")
         else:

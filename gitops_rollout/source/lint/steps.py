@@ -15,6 +15,7 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import Policy, ReplicasFrom
 from gitops_rollout.api.policy.skipped_steps import describe_losses
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
@@ -26,7 +27,7 @@ from gitops_rollout.planner.traffic.routing import ReplicaSplit
 from gitops_rollout.workloads.protocol import Kind
 
 _WHOLE_GRAPH = (
-    "under strategy Whole, the default, the operator updates the whole graph. For steps, write strategy: "
+    "under strategy Whole, the operator updates the whole graph. For steps, write strategy: "
     "Parallel with a route"
 )
 
@@ -168,6 +169,18 @@ class StepForecast:
             for split in splits
         )
         return min([*shares, 100 if traffic.weight is None else traffic.weight])
+
+
+def refuse_unkept_steps(forecast: StepForecast) -> Iterator[Problem]:
+    """Refuse steps that would replace several replicas at once. A single one has only one step anyway."""
+    if len(forecast.policy.steps) == 1 or {*forecast.counts.values()} == {1}:
+        return
+    why = why_one_step(forecast.kind, forecast.spec.controls)
+    if forecast.policy.strategy is Strategy.RECREATE:
+        why = "Recreate stops all replicas at once. For steps, write strategy: Parallel"
+    if why:
+        message = f"they cannot be kept: {why.rstrip('.')}. To update everything at once, write steps: [100%]"
+        yield Problem(path="steps", code="STEPS_NOT_KEPT", message=message)
 
 
 def step_warnings(forecast: StepForecast) -> Iterator[Problem]:

@@ -72,7 +72,7 @@ def forecast_bypasses(
     """Warn from the source's spec, for `init`, `validate` and `diff`."""
     if gateway := policy.gateway:
         kind = source.kinds[key.kind].under(policy.strategy)
-        finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
+        finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key, gateway), gateway)
         finder = replace(finder, followed=forecast_under(source, key, policy, source.specs[key].text))
         yield from warn_of_bypasses(
             finder, key, serving_part(kind, key, source.specs[key].text, gateway.component)

@@ -14,7 +14,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, text
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Gateway
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.source.parsed_source import ObjectKey, Source
+from gitops_rollout.source.parsed_source import ObjectKey, Source, route_key
 from gitops_rollout.source.passthrough.followed_services import (
     describe_keeping,
     forecast_followed,
@@ -167,10 +167,16 @@ def index_source(source: Source) -> SenderIndex:
     return SenderIndex(ReferenceIndex(senders), source)
 
 
-def replaced_objects(source: Source, key: WorkloadKey) -> frozenset[ObjectKey]:
-    """Return the user's objects that a workload's generated ones replace. They get no requests afterwards."""
-    routes = (*source.replaced_route_keys(key), *source.generated_route_keys(key))
-    return frozenset(filter(None, (*routes, source.template_server_key(key))))
+def replaced_objects(source: Source, key: WorkloadKey, gateway: Gateway | None) -> frozenset[ObjectKey]:
+    """Return the user's objects that a workload's generated ones replace. They get no requests afterwards.
+
+    `gateway` stands in for a route that is derived, or whose document is refused.
+    """
+    found = [*source.replaced_route_keys(key), *source.generated_route_keys(key)]
+    for route in gateway.routes if gateway is not None and gateway.replaces else ():
+        found += [route_key(key.namespace, route.route_kind, name) for name in (route.replaces, route.name)]
+    servers = (source.template_server_key(key), source.unshared_server_key(key, gateway))
+    return frozenset((*found, *filter(None, servers)))
 
 
 def other_pods(source: Source, key: WorkloadKey) -> Iterator[PodLabels]:
@@ -302,7 +308,8 @@ class SelectorForecast:
         old_text = earlier.specs[key].text
         new_text = self.source.specs[key].text
         followed = forecast_followed(self.source, key, gateway, (old_text, new_text)) if renames else ()
-        finder = InboundFinder(indexes, key.namespace, replaced_objects(self.source, key), gateway, followed)
+        replaced = replaced_objects(self.source, key, gateway)
+        finder = InboundFinder(indexes, key.namespace, replaced, gateway, followed)
         before = exposure_of(old_text, key, _NO_LABELS)
         unrenamed = exposure_of(new_text, key, _NO_LABELS)
         new = renamed_exposure(new_text, key, f"new-{key.name}") if renames else unrenamed

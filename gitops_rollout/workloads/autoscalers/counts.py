@@ -10,7 +10,7 @@ from gitops_rollout.workloads.values import without
 
 NEEDS_CLUSTER = (
     "an autoscaled Parallel rollout sizes its steps from the live replica count; add `cluster:` to the "
-    "pipeline's settings and write proof: Cluster, or write replicasFrom: Source"
+    "pipeline's settings, without `proof: Manual`, or write the replicas and replicasFrom: Source"
 )
 _KEY = "observedReplicas"
 _OWN_KEY = "observedOwnReplicas"

@@ -36,6 +36,7 @@ FOLLOWS = "gitops-rollout.io/follows"
 SOURCE_SPEC = "gitops-rollout.io/source-spec"
 """The annotation that holds a rewritten autoscaler's spec as the source has it, in JSON."""
 _KEDA_MAXIMUM = 100
+_SKIPS_SCALING = "httpscaledobject.keda.sh/skip-scaledobject-creation"
 
 Path = tuple[str | int, ...]
 
@@ -182,3 +183,15 @@ def possible_owners(namespace: str, kind: str, name: str) -> Iterator[tuple[Work
         return
     for dash in reversed([index for index, letter in enumerate(name) if letter == "-"]):
         yield WorkloadKey(namespace, GRAPH, name[:dash]), name[dash + 1 :]
+
+
+def belongs_to_keda(autoscaler: Object) -> bool:
+    """Return whether one of KEDA's objects acts through this autoscaler, or leaves the scaling to another."""
+    is_passive = at(autoscaler, "metadata", "annotations", _SKIPS_SCALING) == "true"
+    return is_owned(autoscaler, *KEDA_KINDS) or (is_passive and autoscaler.get("kind") == HTTP_SCALED_OBJECT)
+
+
+def is_owned(autoscaler: Object, *kinds: str) -> bool:
+    return any(
+        at(owner, "kind") in kinds for owner in sequence(at(autoscaler, "metadata", "ownerReferences"))
+    )

@@ -200,28 +200,18 @@ def _warn_of_pods(document: _Document) -> Iterator[Problem]:
 def check_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the settings that a Deployment cannot follow."""
     name = spec.key.name
-    renaming = (
-        f"each revision is a separate Deployment named {name}-r<10 hex>, so after the first rollout none is "
-        f"called {name} any more"
-    )
     if policy.strategy is Strategy.RECREATE:
         if policy.replicas_from is ReplicasFrom.CLUSTER:
             message = "Recreate needs the replica count from the source; write strategy: Parallel"
             yield problem("replicasFrom", "POLICY_INVALID", message)
     elif policy.strategy is not Strategy.PARALLEL:
-        message = (
-            "a Deployment needs one of two strategies. Recreate keeps its name, with downtime. With "
-            f"Parallel, {renaming}. Write strategy: Parallel and renames: Accepted, or strategy: Recreate"
-        )
+        message = "a Deployment supports the strategies Parallel and Recreate; write one of them"
         yield problem("strategy", "POLICY_INVALID", message)
     elif (gang := read_count(at(spec.text, "spec", *manifest.GANG_MINIMUM), 1)) > 1:
         message = (
             f"Kubernetes refuses a step with fewer replicas than the gang's minCount, {gang}. Remove "
             "minCount, which then follows the replicas, or write strategy: Recreate"
         )
-        yield problem("strategy", "POLICY_INVALID", message)
-    elif not policy.renames:
-        message = f"with Parallel, {renaming}. To accept that, write renames: Accepted"
         yield problem("strategy", "POLICY_INVALID", message)
     if workload_stem(name) is not None:
         yield problem(

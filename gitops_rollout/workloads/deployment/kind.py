@@ -129,6 +129,13 @@ class DeploymentKind(Kind):
     parallel: ParallelObjects | None = _PARALLEL
     observed: WorkloadObserver = _OBSERVER
 
+    def count_unavailable(self, spec: Spec) -> Thresholds:
+        count = self.counts(spec.controls)[WHOLE]
+        return {WHOLE: manifest.read_limits(spec.controls, count)[1]}
+
+    def declines_surge(self, spec: Spec) -> bool:
+        return not manifest.read_limits(spec.controls, max(1, self.counts(spec.controls)[WHOLE]))[0]
+
     def under(self, strategy: Strategy | None) -> Kind:
         variant = _RecreatedKind if strategy is Strategy.RECREATE else DeploymentKind
         return self if type(self) is variant else variant(self.known_fields, self.upstream)

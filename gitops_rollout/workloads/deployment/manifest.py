@@ -8,6 +8,7 @@ from gitops_rollout.api.semantics.canonical import canonicalize, fold_aliases_un
 from gitops_rollout.api.semantics.go_types import POD_TEMPLATE, Table, TypeRef, core_types
 from gitops_rollout.api.semantics.memoize import memoize_by_value
 from gitops_rollout.workloads.chart_labels import without_version_labels
+from gitops_rollout.workloads.modelserving.int_or_percent import resolve_down, resolve_up
 from gitops_rollout.workloads.observation.owner_label import OWNER_LABEL
 from gitops_rollout.workloads.rendering.metadata import OUR_PREFIX, label_template, publishable_metadata
 from gitops_rollout.workloads.values import drop_nulls, without
@@ -122,6 +123,15 @@ def _without_default_strategy(strategy: Object) -> Object:
         return {"type": "Recreate"}
     limits = {name: limit for name, limit in mapping(strategy.get("rollingUpdate")).items() if limit != "25%"}
     return {"type": "RollingUpdate", "rollingUpdate": limits} if limits else {}
+
+
+def read_limits(controls: Object, replicas: int) -> tuple[int, int]:
+    """Return maxSurge and maxUnavailable in replicas. If both round to 0, Kubernetes stops one pod."""
+    if at(controls, "strategy", "type") == "Recreate":
+        return 0, replicas
+    limits = mapping(at(controls, "strategy", "rollingUpdate"))
+    surge = resolve_up(limits.get("maxSurge", "25%"), replicas)
+    return surge, max(resolve_down(limits.get("maxUnavailable", "25%"), replicas), 0 if surge else 1)
 
 
 def effective_spec(text: Object) -> Object:

@@ -119,6 +119,11 @@ class DynamoGraphKind(Kind):
             before, after, controls, self.operator_mode, self.upstream.version
         )
 
+    def count_unavailable(self, spec: Spec) -> Thresholds:
+        return update_limits.count_unavailable(
+            spec.text, spec.controls, self.operator_mode, self.upstream.version
+        )
+
     def canonical(self, text: Object) -> Json:
         return canonical_form.revision_form(text)
 

@@ -23,7 +23,7 @@ from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.crd_schema import Schema
 from gitops_rollout.api.semantics.go_types import Table
 from gitops_rollout.api.text.wording import plural
-from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
+from gitops_rollout.api.workload import WHOLE, Spec, Thresholds, WorkloadKey
 from gitops_rollout.workloads.autoscalers.counts import observed_counts
 from gitops_rollout.workloads.changes.in_place_images import ImageUpdate
 from gitops_rollout.workloads.guarantees import ControllerGuarantees, ControllerSetting, OrdinalScope
@@ -249,6 +249,11 @@ class ModelServingKind(Kind):
 
     def floors(self, controls: Object) -> Thresholds:
         return _controls.resolve_floors(self._supported_controls(controls))
+
+    def count_unavailable(self, spec: Spec) -> Thresholds:
+        limits = [scope.max_unavailable for scope in _controls.ordinal_scopes(spec.controls).values()]
+        # Kthena updates the roles of one group at a time.
+        return {WHOLE: min(1, *limits) if _controls.rolls_by_role(spec.controls) and limits else sum(limits)}
 
     def raise_unavailable(self, controls: Object, by: Thresholds) -> Object:
         return _controls.raise_unavailable(controls, by, self.controller)

@@ -21,7 +21,6 @@ def check_basic_policy(policy: Policy, *, splits: bool) -> Iterator[Problem]:
 def check_unused_settings(policy: Policy, *, is_parallel: bool) -> Iterator[Problem]:
     """Reject the settings for Dynamo graphs, and those for parallel rollouts unless this is one."""
     rules = (
-        (policy.renames and not is_parallel, "renames", _PARALLEL_ONLY),
         (policy.capacity != UNLIMITED and not is_parallel, "capacity", _PARALLEL_ONLY),
         (bool(policy.release_groups), "releaseGroups", _GRAPHS_ONLY),
         (bool(policy.contracts), "compatibility", _GRAPHS_ONLY),

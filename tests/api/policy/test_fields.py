@@ -8,7 +8,7 @@ import json
 import pytest
 
 from gitops_rollout.api.policy.fields import Ranking, Weaker
-from gitops_rollout.api.policy.merge import merge_documents
+from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import read_rollout
 from gitops_rollout.api.policy.policy import (
     DOCUMENT_FIELDS,
@@ -25,7 +25,7 @@ def merged(**spec):
     document = {"metadata": {"name": "own"}, "spec": {"workload": "ms/chat", "proof": "Cluster", **spec}}
     rollout, problems = read_rollout(document, "serving", {"ms": "ModelServing"})
     assert problems == ()
-    return merge_documents([rollout], observed=False).policy
+    return merge_policy(PolicySelection(rollout=rollout), {}).policy
 
 
 def test_every_field_of_the_schema_is_merged():
@@ -67,7 +67,7 @@ def test_a_written_default_differs_from_an_omitted_or_null_field():
     )
     assert policy.model_fields_set == {"proof", "rollback_window", "renames", "steps"}
     assert policy.steps[0].model_fields_set == {"replicas", "soak"}
-    assert merge_documents([], observed=True).policy.model_fields_set == set()
+    assert merge_policy(PolicySelection(observed=True), {}).policy.model_fields_set == set()
     assert Policy.from_json(policy.to_json()).model_fields_set == set()
 
 

@@ -22,9 +22,9 @@ from gitops_rollout.checks.metrics.observer import MetricsObserver
 from gitops_rollout.planner.state.facts import Answer, FactType
 from gitops_rollout.preview.simulate.progress import Progress
 from gitops_rollout.preview.simulate.world import NOON
-from gitops_rollout.setup.proposal.capacity import _fit_step
-from gitops_rollout.setup.proposal.checks import Checks
-from gitops_rollout.setup.proposal.steps import weighted_steps
+from gitops_rollout.source.derivation.capacity import _fit_step
+from gitops_rollout.source.derivation.checks import Checks
+from gitops_rollout.source.derivation.steps import weighted_steps
 from tests.bench.traffic.__main__ import CANDIDATES, FIRST_SEED, list_services
 from tests.bench.traffic.rollout import Outcome, Rollout
 from tests.preview.simulate.support.full_cluster import DOWNTIME, NO_SURGE, SURGE_ONE, gpu_source, prepare
@@ -84,8 +84,9 @@ class BudgetRollout(Rollout):
 
     def _source(self, capacity, has_fixed_limits):
         source = gpu_source("serving", capacity, self.service.replicas)
-        checks = Checks(Engine.VLLM, names_engine=True, rolls_back=True).to_json()
+        checks = Checks(Engine.VLLM, names_engine=True).to_json()
         for check in checks:
+            check |= {"lowTraffic": "Pass", "onFailure": "Rollback"}
             if has_fixed_limits and check["preset"] in ("ttft", "itl"):
                 del check["maxRatio"]
                 check["max"] = round(_HEADROOM * self.old.p95(check["preset"]), 3)

@@ -14,6 +14,7 @@ from random import Random
 
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.policy.check_entries import CheckSpec
+from gitops_rollout.api.policy.derivation import with_check_defaults
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.api.policy.probe import Api, Probe, ProbeRequest
 from gitops_rollout.api.policy.soak import FULL_AUTO_SECONDS
@@ -24,9 +25,9 @@ from gitops_rollout.checks.probe.load_requests import run_load
 from gitops_rollout.checks.probe.replies import Ending, Pair, Reply
 from gitops_rollout.planner.state.facts import Answer
 from gitops_rollout.planner.state.metric_window import Soak
-from gitops_rollout.setup.proposal.checks import Checks
-from gitops_rollout.setup.proposal.probe import STRICT_PROBE_CHECK
-from gitops_rollout.setup.proposal.steps import weighted_steps
+from gitops_rollout.source.derivation.canary import STRICT_PROBE
+from gitops_rollout.source.derivation.checks import Checks
+from gitops_rollout.source.derivation.steps import weighted_steps
 from tests.bench.checks import SUBJECT
 from tests.bench.traffic import requests
 from tests.bench.traffic.engine import Model, Pod, Speed
@@ -40,7 +41,7 @@ BEFORE = 900
 """The seconds for which stable serves alone, before the rollout."""
 GIVE_UP_SECONDS = 4 * 3600
 """A rollout that has not ended after this time counts as undecided."""
-PROBE = Probe(max_ratio=STRICT_PROBE_CHECK["maxRatio"])
+PROBE = Probe(max_ratio=STRICT_PROBE["maxRatio"])
 _LOAD_REQUEST = ProbeRequest("load", Api.COMPLETIONS, '{"prompt": "one"}')
 DEADLINE = BUILT_IN_POLICY.timeouts.progress
 MISTAKES, CANCELLED, CLIENT_TIMEOUT = 0.02, 0.03, 120
@@ -168,8 +169,8 @@ class Rollout:
     def run(self, *, has_probe=True, is_auto=True):
         """Without `has_probe`, the candidate has passed it: only users' prompts meet its fault."""
         self.is_auto = is_auto
-        proposed = Checks(Engine.VLLM, rolls_back=True).to_json()
-        checks = [CheckSpec.model_validate(check).resolve() for check in proposed]
+        proposed = Checks(Engine.VLLM).to_json()
+        checks = [with_check_defaults(CheckSpec.model_validate(check).resolve()) for check in proposed]
         self._serve(BEFORE if self.service.per_minute is None else GIVE_UP_SECONDS)
         self.began = self.now
         for step in weighted_steps():

@@ -15,7 +15,7 @@ from gitops_rollout.checks.metrics.observer import MetricsObserver, StepChecks
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding, Observation
 from gitops_rollout.planner.state.metric_window import Soak
-from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.source.derivation.checks import Checks
 from tests.bench.checks import parse_check
 from tests.checks.metrics.support.engine_series import REVISIONS, START, counter, subject
 from tests.planner.support.routed import ALL_GATES, RoutedStage, routed_policy

@@ -11,7 +11,7 @@ from gitops_rollout.api.settings.integrations import MetricsSettings
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.planner.state.metric_window import Soak
-from gitops_rollout.setup.proposal.checks import Checks
+from gitops_rollout.source.derivation.checks import Checks
 from tests.bench.checks import parse_check
 from tests.checks.metrics.support.engine_series import REVISIONS, START, subject
 from tests.drawn import LONG

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from gitops_rollout.api.policy.check_entries import CheckSpec
-from gitops_rollout.api.policy.merge import merge_documents
+from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
 from gitops_rollout.api.policy.parsing import read_rollout
 from gitops_rollout.forge.previews.simulation import simulate_rollout
 from gitops_rollout.output.render.diff_text import change_line
@@ -59,7 +59,7 @@ def merge(spec):
         rollout({"proof": "Cluster", **spec}), "serving", {"ms": "ModelServing"}
     )
     assert problems == ()
-    return merge_documents([document], observed=False)
+    return merge_policy(PolicySelection(rollout=document), {})
 
 
 def show(old, new):

@@ -6,7 +6,7 @@ import yaml
 from gitops_rollout.output.render.flux import FLUX_FILES, FLUX_OBJECTS_FILE, render_flux
 from gitops_rollout.setup.deploy.sync import SyncTool, build_sync_setup
 from gitops_rollout.setup.planner import parse_pipeline
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.lint.manifests.sync_fields import FIELDS, Treatment
 from tests.project.checkout import build_kustomization
 from tests.servers.sync_tools import argocd, flux, real_controllers

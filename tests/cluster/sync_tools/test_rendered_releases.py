@@ -18,7 +18,7 @@ from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools
 from gitops_rollout.output.object_names import ObjectName, name_of
 from gitops_rollout.setup.deploy.sync import SyncTool, build_sync_setup
 from gitops_rollout.setup.doctor.sync_checks import _check_variables
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.parsed_source import ObjectKey, RenderedOrigin, unreachable_source
 from gitops_rollout.source.passthrough.reference_index import key_of
 

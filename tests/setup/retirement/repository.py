@@ -11,9 +11,9 @@ from gitops_rollout.cluster.sync_tools.syncers import API_VERSIONS, SyncTools
 from gitops_rollout.infra.git.local_trees import DiskTree
 from gitops_rollout.output.object_names import name_of
 from gitops_rollout.setup.deploy.sync import build_sync_setup
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.retirement.restoring import Restorer
 from gitops_rollout.setup.retirement.retiring import Retirer
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.retired_owners import read_record
 from gitops_rollout.source.survey.builds import Builder
 from gitops_rollout.source.survey.folders import SourceFiles

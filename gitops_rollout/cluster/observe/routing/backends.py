@@ -14,10 +14,11 @@ from gitops_rollout.api.policy.gateway import HTTP_ROUTE, Backend, Gateway
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Listed, Live, Unreadable
 from gitops_rollout.cluster.observe.replicas.from_pods import is_ready
-from gitops_rollout.cluster.observe.routing.route_acceptance import NamespacedName, ParentRef
 from gitops_rollout.planner.state.facts import Answer, Finding
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.traffic import routing
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName
 from gitops_rollout.workloads.routes.objects import route_backends
 from gitops_rollout.workloads.routes.pickers.lint import why_unservable
 from gitops_rollout.workloads.routes.pools import INFERENCE_GROUP, Pool

@@ -7,54 +7,17 @@ the pool's own status (Gateway API Inference Extension).
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from gitops_rollout.api.gateway_profiles import KTHENA_ROUTER, profile_name_of
 from gitops_rollout.api.json_values import Json, Object, at, mapping, sequence, text
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
 from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName
 
 _GROUP = "gateway.networking.k8s.io"
 _REQUIRED_CONDITIONS = ("Accepted", "ResolvedRefs")
-
-type NamespacedName = tuple[str, str]
-"""Namespace and name."""
-
-
-@dataclass(frozen=True, slots=True)
-class ParentRef:
-    """A `parentRef` of a route or a pool, with all defaults filled in."""
-
-    group: str
-    kind: str
-    namespace: str
-    name: str
-    section: str = ""
-    port: str = ""
-
-    @classmethod
-    def read(cls, reference: Json, namespace: str) -> ParentRef:
-        """Parse a `parentRef`. `namespace` is that of the referring object, and is the default."""
-        group = at(reference, "group")
-        return cls(
-            _GROUP if group is None else text(group),
-            text(at(reference, "kind")) or "Gateway",
-            text(at(reference, "namespace")) or namespace,
-            text(at(reference, "name")),
-            text(at(reference, "sectionName")),
-            str(at(reference, "port") or ""),
-        )
-
-    @property
-    def namespaced_name(self) -> NamespacedName:
-        return self.namespace, self.name
-
-    @property
-    def is_gateway(self) -> bool:
-        return (self.group, self.kind) == (_GROUP, "Gateway")
-
-    def __str__(self) -> str:
-        return f"{self.kind} {self.name}"
 
 
 def route_parents(route: Object) -> list[ParentRef]:

@@ -9,8 +9,9 @@ from collections.abc import Iterator, Sequence
 from gitops_rollout.api.json_values import Object, namespaced_name
 from gitops_rollout.api.policy.gateway import Gateway
 from gitops_rollout.cluster.observe.read_results import Listed, Unreadable
-from gitops_rollout.cluster.observe.routing.route_acceptance import ParentRef, route_parents
+from gitops_rollout.cluster.observe.routing.route_acceptance import route_parents
 from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
 from gitops_rollout.workloads.routes.gateway_api.precedence import Request, request_for, route_request
 
 

@@ -6,7 +6,7 @@ change what a gate says, find the part here, from top to bottom:
 - The title and the summary: `title_and_summary`, with phrases from `step_phrases` and the "Pods" line from
   `pod_impact`. `changed_settings` names the change in the title.
 - The notices above the summary ("Policy weakened", "Waiting", "Warning"): `message_layout`. "Rollback":
-  `rollback_notice`. Downtime: `downtime_notice`.
+  `rollback_notice`. Downtime: `downtime_notice`. "First rollout": `first_rollout_notice`.
 - The body, mostly "By merging you confirm ...": `step_gates` (moving replicas), `traffic_and_drain_gates`,
   `complete_gate`, `route_gates` or `replicas_gate`. `message_layout` selects among them, and `context` has
   the heading that most of them share. `service_route` has the sentences about Services, and `next_merge`

@@ -13,7 +13,7 @@ DOWNTIME_PREFIX = f"- {DOWNTIME_LABEL}"
 
 
 def begins_downtime(state: State, gate: Gate) -> bool:
-    is_first_step = state.candidate is None and gate.partition is not None
+    is_first_step = state.candidate is None and (gate.partition is not None or gate.approves_rest)
     return state.stops_stable_first and is_first_step and not state.is_waking
 
 

@@ -39,6 +39,7 @@ from gitops_rollout.output.gates.text.external_checks_section import (
     external_check_lines,
     external_check_trailers,
 )
+from gitops_rollout.output.gates.text.first_rollout_notice import first_rollout_notices, starts_with_route
 from gitops_rollout.output.gates.text.member_summary import MemberSummary
 from gitops_rollout.output.gates.text.metric_checks_section import (
     evidence_lines,
@@ -152,7 +153,9 @@ def render_gate_message(
     visible, folded = _split_details(body)
     running = context.state.offered is not None
     may_be_grouped = context.may_be_grouped and not wait_reason
-    if impact is not None and (gate.partition is not None or step_position(context, gate)):
+    if impact is not None and (
+        gate.partition is not None or step_position(context, gate) or starts_with_route(gate)
+    ):
         visible = [*short_diff(impact), *warning_lines(impact), *visible]
         folded += what_changes_section(key, context, impact)
     label = DOWNTIME_LABEL if begins_downtime(context.state, gate) else ""
@@ -217,7 +220,7 @@ def _summarize(
         for index, line in enumerate(body)
         if isinstance(line, ChecklistHeading)
     ]
-    impact = context.impact if gate.partition is not None else None
+    impact = context.impact if gate.partition is not None or starts_with_route(gate) else None
     diff = [*short_diff(impact), *warning_lines(impact)] if impact is not None else []
     evidence = []
     if "Checks" in items and is_checked_by_service(context.state, gate):
@@ -269,6 +272,7 @@ def _outage_notices(context: GateContext, gate: Gate) -> Iterator[str]:
 def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str]:
     """Yield the lines that a reviewer must see before the summary, the most important first."""
     state = context.state
+    yield from first_rollout_notices(context, gate)
     yield from _outage_notices(context, gate)
     if context.setbacks:
         latest = "; before that, it ".join(map(describe_setback, context.setbacks[:3]))

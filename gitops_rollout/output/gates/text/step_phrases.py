@@ -17,7 +17,7 @@ from gitops_rollout.output.gates.text.context import GateContext
 from gitops_rollout.output.gates.text.next_merge import needs_merge
 from gitops_rollout.planner.state.gate import COMPLETE, DRAINED, Gate, rollout_steps
 from gitops_rollout.planner.state.model import State
-from gitops_rollout.planner.traffic.route_kinds import route_of
+from gitops_rollout.planner.traffic import routing
 from gitops_rollout.workloads.revisions.describe import list_images
 
 COMPLETE_COMES_NEXT = f"the gate `{COMPLETE}` ends the rollout"
@@ -97,10 +97,11 @@ def later_approved_steps(context: GateContext, gate: Gate) -> list[str]:
     if not gate.approves_rest:
         return []
     steps = rollout_steps(context.kind, context.state)
-    later = steps[[step.name for step in steps].index(gate.base_step) + 1 :]
+    names = [step.name for step in steps]
+    later = steps[names.index(gate.base_step) + 1 :] if gate.base_step in names else steps
     return [
         f"`{step.name}` ({step.traffic.weight}% of traffic)"
-        if step.traffic and step.traffic.weight and not route_of(context.state).selects_pods
+        if step.traffic and step.traffic.weight and not routing.wants_service_route(context.state)
         else f"`{step.name}` ({step.replicas} of the replicas)"
         for step in later
         if step.gate is GateMode.ONCE

@@ -19,6 +19,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.output.gates.text import service_route
 from gitops_rollout.output.gates.text.context import GateContext, is_checked_by_service
+from gitops_rollout.output.gates.text.first_rollout_notice import name_taken_route, starts_with_route
 from gitops_rollout.output.gates.text.metric_checks_section import evidence_lines, summarize_metric_checks
 from gitops_rollout.output.gates.text.next_merge import needs_merge
 from gitops_rollout.output.gates.text.pod_impact import (
@@ -96,6 +97,9 @@ def gate_title(name: str, gate: Gate, context: GateContext) -> str:
         PROMOTE: f"{name} routers: remove stable from their policy",
         DRAINED: f"{name} drained: remove the drained pods",
     }
+    if starts_with_route(gate):
+        offered = version_names(context, context.state.offered or "")
+        return fit_title(f"{name}: take its route over, and roll out ", offered)
     if gate.step in titles:
         return titles[gate.step]
     moves = _describe_shift(context, gate) if gate.partition is None else _short_replica_share(context, gate)
@@ -132,8 +136,11 @@ def summary_items(
     if effect is None:
         return {}
     # After an abort, nothing is left to abort or decline.
-    advances = is_step or (
-        gate.step in (COMPLETE, DRAINED) and context.state.phase is not RolloutPhase.ROLLING_BACK
+    starts = starts_with_route(gate)
+    advances = (
+        is_step
+        or starts
+        or (gate.step in (COMPLETE, DRAINED) and context.state.phase is not RolloutPhase.ROLLING_BACK)
     )
     on_merge = effect.on_merge
     if later := later_approved_steps(context, gate):
@@ -147,7 +154,7 @@ def summary_items(
         "Change": describe_change(context, gate) if advances else "",
         "Pods": effect.pods,
         "Checks": "" if is_draft else _describe_checks(context, gate),
-        "On failure": _describe_safeguards(context, gate) if is_step else "",
+        "On failure": _describe_safeguards(context, gate) if is_step or starts else "",
         "Next": effect.next,
         "To abort": f"run {abort_command(context)}{_describe_abort_cost(context)}" if advances else "",
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
@@ -213,9 +220,8 @@ def _describe_safeguards(context: GateContext, gate: Gate) -> str:
     """Name the failures that stop the steps which this merge approves, if the service watches them."""
     if context.state.accepted.parsed_policy.proof is not Proof.CLUSTER:
         return ""
-    first, *later = dropwhile(
-        lambda step: step.name != gate.base_step, rollout_steps(context.kind, context.state)
-    )
+    steps = rollout_steps(context.kind, context.state)
+    first, *later = [*dropwhile(lambda step: step.name != gate.base_step, steps)] or steps
     checks = [*first.checks]
     for step in later:
         if gate.approves_rest and step.gate is GateMode.ONCE:
@@ -385,9 +391,8 @@ _ROUTE_EFFECTS = {
 
 def _describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect | None:
     """Describe the merge of a gate with a reserved name; None for any other gate."""
-    if gate.route_digest and (effect := _ROUTE_EFFECTS.get(gate.step)):
-        on_merge = f"the route {gate.allows.get('route')} {effect.on_merge}"
-        return _GateEffect(on_merge, next=_describe_deletion(context, gate) if gate.step == DETACH else "")
+    if gate.route_digest and gate.step in _ROUTE_EFFECTS:
+        return _describe_route_gate(context, gate)
     if gate.step == REPLICAS:
         return _GateEffect(
             "the replica counts are removed from the output branch, so that an autoscaler can own them",
@@ -401,6 +406,31 @@ def _describe_gate_effect(key: WorkloadKey, context: GateContext, gate: Gate) ->
     if gate.step == COMPLETE:
         return _describe_completion(context, gate)
     return _FIXED_EFFECTS.get(gate.step)
+
+
+def _describe_route_gate(context: GateContext, gate: Gate) -> _GateEffect:
+    if starts_with_route(gate) and (route := routing.wanted_route(context.state)) is not None:
+        return _describe_start(context, name_taken_route(route))
+    on_merge = f"the route {gate.allows.get('route')} {_ROUTE_EFFECTS[gate.step].on_merge}"
+    return _GateEffect(on_merge, next=_describe_deletion(context, gate) if gate.step == DETACH else "")
+
+
+def _describe_start(context: GateContext, route: str) -> _GateEffect:
+    on_merge = f"the rollout takes {route} over"
+    first = rollout_steps(context.kind, context.state)[0]
+    if first.gate is GateMode.MERGE or context.state.approvals.loss is ApprovalLoss.VETOED:
+        return _GateEffect(on_merge, next=f"the gate `{first.name}` starts the new revision")
+    if first.gate is GateMode.AUTOMATIC:
+        on_merge += ", and the new revision then starts without another gate"
+    pods = "they start beside stable's, which stop as their traffic leaves"
+    capacity = context.state.accepted.parsed_policy.capacity
+    if context.state.stops_stable_first:
+        pods = "stable's stop, and then the new ones start"
+    elif not strategy_traits(context.kind).object_per_revision:
+        pods = "each step restarts its share of them"
+    elif capacity.forbids_surge:
+        pods = f"stable gives up {capacity.max_unavailable} at a time, before their successors start"
+    return _GateEffect(on_merge, pods)
 
 
 def _describe_workload_deletion(key: WorkloadKey, context: GateContext, gate: Gate) -> _GateEffect:

@@ -33,7 +33,8 @@ def describe_change(context: GateContext, gate: Gate) -> str:
     other_paths = [*dict.fromkeys(path for path in paths if not path.endswith("/image"))]
     if paths and not any(path.endswith("/image") for path in paths):
         return first_few([_inert(code_span(path)) for path in other_paths], 2)
-    old, new = (version_names(context, revision)[0] for revision in (context.state.stable, gate.revision))
+    revisions = (context.state.stable, context.state.offered or gate.revision)
+    old, new = (version_names(context, revision)[0] for revision in revisions)
     return f"{old} → {new}" + (f", and {plural(len(other_paths), 'other field')}" if other_paths else "")
 
 

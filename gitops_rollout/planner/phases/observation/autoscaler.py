@@ -164,7 +164,9 @@ def _components_to_follow(kind: Kind, builder: PlanBuilder, revision: str) -> fr
     state = builder.state
     autoscaled = autoscaling.autoscaled_components(kind, builder.history, state)
     in_revision = {WHOLE, *kind.components(builder.history[revision].text)}
-    still_published = replica_ownership.counts_to_release(kind, state).keys()
+    still_published = {*replica_ownership.counts_to_release(kind, state)}
+    if replica_ownership.is_count_derived(kind, state):
+        still_published.discard(WHOLE)
     return graphs.unshared_components(state, (autoscaled & in_revision) - still_published)
 
 

@@ -24,9 +24,16 @@ from gitops_rollout.workloads.routes.pickers.identity import keep_recorded_picke
 
 def accept_policy(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Accept the source's policy, except for the parts that are frozen during a rollout."""
-    new, old = inputs.desired.policy, builder.policy
-    if new is None or new == old:
+    desired, accepted = inputs.desired, builder.state.accepted
+    if desired.policy is None:
         return builder
+    if desired.derivation != accepted.derived:
+        builder = builder.with_state(accepted=replace(accepted, derived=desired.derivation))
+    return builder if desired.policy == builder.policy else _accept_change(inputs, builder, desired.policy)
+
+
+def _accept_change(inputs: PlanInput, builder: PlanBuilder, new: Policy) -> PlanBuilder:
+    old = builder.policy
     new = copy.replace(
         new, gateway=keep_recorded_picker(new.gateway, routing.published_route(builder.state), old.gateway)
     )

@@ -9,7 +9,7 @@ The counts are part of the controls, the fields of a spec that do not belong to 
 is Dynamo's object through which an autoscaler scales one component.
 
 The gate `replicas` opens between rollouts, or before the first step of a parallel one with
-`replicasFrom: Cluster`.
+`replicasFrom: Cluster`. If that field is derived, nobody expects a gate, and `release_derived_count` acts.
 """
 
 from dataclasses import replace
@@ -20,10 +20,12 @@ from gitops_rollout.api.policy.policy import Policy, Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WHOLE, Thresholds
 from gitops_rollout.planner.state.builder import PlanBuilder
+from gitops_rollout.planner.state.facts import OWNED, Answer
 from gitops_rollout.planner.state.gate import REPLICAS, Gate
-from gitops_rollout.planner.state.inputs import LiveWorkload
+from gitops_rollout.planner.state.inputs import LiveWorkload, PublishedPlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.planned_counts import PlannedCount
+from gitops_rollout.planner.strategies.autoscaling import scaled_revision
 from gitops_rollout.planner.strategies.graphs import graph_name_of
 from gitops_rollout.planner.strategies.traits import strategy_traits
 from gitops_rollout.workloads.autoscalers.counts import with_observed_of
@@ -90,8 +92,7 @@ def describe_retained_counts(kind: Kind, policy: Policy, controls: Object, publi
         return ""
     return (
         f"the source no longer sets a count: {format_counts(retained)} stays published. To scale to the "
-        f"default write {DEFAULT_REPLICAS}; if an autoscaler owns it, write `replicasFrom: "
-        "Cluster` into its policy"
+        f"default write {DEFAULT_REPLICAS}; if an autoscaler owns it, commit that too"
     )
 
 
@@ -169,9 +170,35 @@ def is_release_due(kind: Kind, state: State) -> bool:
     It waits for the end of a rollout, but precedes a parallel one, whose steps would undo the autoscaler's
     work.
     """
+    if is_count_derived(kind, state):
+        return False
     from_cluster = state.accepted.parsed_policy.replicas_from is ReplicasFrom.CLUSTER
     is_next = state.offered is None or (strategy_traits(kind).object_per_revision and from_cluster)
     return state.candidate is None and is_next and bool(counts_to_release(kind, state))
+
+
+def is_count_derived(kind: Kind, state: State) -> bool:
+    """Return whether a count is still published that only the derived policy leaves to the cluster."""
+    return state.accepted.is_derived("replicasFrom") and WHOLE in kind.written_counts(state.accepted.controls)
+
+
+def release_derived_count(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
+    """Stop publishing such a count as soon as another manager owns it, or stable's object is shut down.
+
+    An autoscaler owns a count only once it has changed it. Until then a parallel stable keeps it.
+    """
+    state, kind = builder.state, inputs.kind
+    stable = state.graph(state.stable)
+    is_due = is_count_derived(kind, state) and _cluster_owns_replicas(kind, state)
+    if is_due and inputs.published.is_untouched and builder.policy.proof is Proof.CLUSTER:
+        is_scaled = scaled_revision(state) == state.stable and (stable is not None or state.candidate is None)
+        is_owned = is_scaled and inputs.observation.answer_to(OWNED) is Answer.YES
+        if is_owned or (stable is not None and stable.stage == "leaving"):
+            builder, is_due = release_counts(kind, builder), False
+    graphs = tuple(
+        replace(graph, keepsCount=is_due and graph.revision == state.stable) for graph in builder.state.graphs
+    )
+    return builder.with_state(graphs=graphs)
 
 
 def _cluster_owns_replicas(kind: Kind, state: State) -> bool:
@@ -263,12 +290,18 @@ def note_initial_owner(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
 def _note_cluster_ownership(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     counts = counts_to_release(kind, builder.state)
     written = format_counts(counts)
+    if builder.state.accepted.is_derived("replicasFrom"):
+        return _note_role_counts(kind, builder)
     consequence = (
         f"{written} stays published until you confirm its new owner in the gate `{REPLICAS}`"
         if counts
         else f"no count is written: without an autoscaler the API server's default is {DEFAULT_REPLICAS}"
     )
     builder = builder.note("REPLICAS_UNSEEN", f"its policy leaves the replicas to the cluster: {consequence}")
+    return _note_role_counts(kind, builder)
+
+
+def _note_role_counts(kind: Kind, builder: PlanBuilder) -> PlanBuilder:
     roles = kind.git_owned_counts(builder.state.accepted.controls)
     fixed = {name: count for name, count in roles.items() if count != DEFAULT_REPLICAS}
     if not fixed:

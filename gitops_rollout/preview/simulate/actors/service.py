@@ -8,6 +8,7 @@ between. If a push to the output branch loses that race, the rest of the pass is
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from functools import partial
 
 from gitops_rollout.api.errors import PushRejected, Refused
 from gitops_rollout.api.hold import Hold, HoldKind
@@ -180,7 +181,9 @@ class SimulatedService:
                 plan_input, head = self.outage.resume(plan_input, head)
             self.last_rendered = self._decide(head, plan_input, source_state, outside)
         elif isinstance(head, Unpublished):
-            self.last_rendered = self._plan_first_commit(head, plan_input, outside)
+            self.last_rendered = self._plan_first_commit(
+                head, replace(plan_input, desired=source_state.desired_for(None)), outside
+            )
         if not self.read_problem and self.last_rendered is not None:
             self._publish(self.last_rendered, plan_input)
         if not self.has_pushes:
@@ -270,6 +273,10 @@ class SimulatedService:
         self, published: PublishedState, inputs: PlanInput, source_state: SourceState, outside: OutsideSystems
     ) -> RenderedPlan:
         surroundings = self._surroundings(source_state, outside)
+        state = published.file.state
+        if source_state.desired.derivation is not None:
+            surroundings = replace(surroundings, derive=partial(source_state.derive, state))
+            inputs = replace(inputs, desired=source_state.desired_for(state))
         inputs = outside.add_order(inputs)
         return decide(inputs.with_holds(*outside.holds) if outside.holds else inputs, published, surroundings)
 

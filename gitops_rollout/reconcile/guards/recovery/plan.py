@@ -115,7 +115,7 @@ def _recover(inputs: PlanInput, spec: Spec, own: OwnObjects) -> PlanBuilder:
         workload=Identity(
             inputs.key.kind, None if has_graphs else text(at(running[0].live, "metadata", "uid"))
         ),
-        accepted=Accepted(inputs.source_commit, controls, policy.to_json()),
+        accepted=Accepted(inputs.source_commit, controls, policy.to_json(), inputs.desired.derivation),
         stable=stable.id,
         graphs=graphs if has_graphs else (),
         released=() if has_graphs else graphs[0].released,

@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from gitops_rollout.api.policy.merge import PolicySelection, merge_policy
-from gitops_rollout.api.policy.parsing import POLICY_ANNOTATION
-from gitops_rollout.api.policy.policy import ReplicasFrom
+from gitops_rollout.api.policy.policy import Proof, ReplicasFrom
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.source.items import SourceItem
@@ -25,7 +23,7 @@ _ROLES_RESET = (
 def add_autoscaler_warnings(
     source: Source, objects: Iterable[SourceItem], default_policy: str | None
 ) -> Source:
-    """Add a warning for each target of an autoscaler that a sync would scale back. No spec is loaded."""
+    """Add a warning for each target of an autoscaler that a sync would scale back."""
     warnings = [
         warning for item in objects if item.scale_targets for warning in _check(item, source, default_policy)
     ]
@@ -41,12 +39,9 @@ def _check(item: SourceItem, source: Source, default_policy: str | None) -> Iter
 
 
 def _publishes_count(source: Source, key: WorkloadKey, default_policy: str | None) -> bool:
-    """Return whether the workload's policy is known, and takes the count from the source."""
-    annotation = source.annotations.get(key, {}).get(POLICY_ANNOTATION)
-    rollout = source.policies.revision_rollouts.get(key)
-    selection = PolicySelection(
-        source.specs.file(key), rollout, annotation, default_policy, source.defaults_to_cluster_proof
-    )
-    merged = merge_policy(selection, source.policies.rollout_policies)
-    is_known = not merged.problems and not source.find_suspects(key, default_policy)
-    return is_known and merged.policy.replicas_from is ReplicasFrom.SOURCE
+    """Return whether the count stays published: the policy says so, or no cluster shows its new owner."""
+    written = source.written_fields(key, default_policy)
+    if source.find_suspects(key, default_policy) or "replicas_from" in written:
+        return written.get("replicas_from") is ReplicasFrom.SOURCE
+    is_blind = not source.allows_cluster_proof or written.get("proof") is Proof.MANUAL
+    return is_blind and bool(source.kinds[key.kind].written_counts(source.specs[key].controls))

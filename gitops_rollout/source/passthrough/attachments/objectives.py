@@ -81,7 +81,7 @@ def forecast_objectives(
     successors = SuccessorFinder(key, source.passthrough.neighbours(key.namespace)).forecast(gateway)
     objectives = find_objectives(written, successors)
     yield from warn_of_split(source, objectives)
-    finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key), gateway)
+    finder = InboundFinder(indexes, key.namespace, replaced_objects(source, key, gateway), gateway)
     yield from warn_of_other_routes(finder, objectives)
 
 

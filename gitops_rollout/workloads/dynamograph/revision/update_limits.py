@@ -23,15 +23,24 @@ def count_stopped_first(
     before: Object, after: Object, controls: Object, operator_mode: Dynamo | None, version: str | None
 ) -> Thresholds:
     """Count them for each component that restarts. If mode or release is unknown, take the worst."""
-    modes = possible_behaviors(operator_mode, version, after, controls)
-    graph = GraphManifest(with_budgets(after, controls))
     restarts = find_restarts(before, after, version)
-    counts = {}
-    for name, component in graph.by_name().items():
-        if name in restarts:
-            limit = max(_find_limit(graph, controls, component, mode) for mode in modes)
-            counts[name] = min(limit, component_replicas(controls, name))
-    return counts
+    limits = count_unavailable(after, controls, operator_mode, version)
+    return {name: limit for name, limit in limits.items() if name in restarts}
+
+
+def count_unavailable(
+    text: Object, controls: Object, operator_mode: Dynamo | None, version: str | None
+) -> Thresholds:
+    """Count them for an update of every component."""
+    modes = possible_behaviors(operator_mode, version, text, controls)
+    graph = GraphManifest(with_budgets(text, controls))
+    return {
+        name: min(
+            max(_find_limit(graph, controls, component, mode) for mode in modes),
+            component_replicas(controls, name),
+        )
+        for name, component in graph.by_name().items()
+    }
 
 
 def _find_limit(graph: GraphManifest, controls: Object, component: Component, mode: OperatorBehavior) -> int:

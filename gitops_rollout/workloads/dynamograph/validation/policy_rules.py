@@ -103,7 +103,7 @@ def check_policy(
     """Yield the policy settings that this graph cannot follow. The settings give the mode and version."""
     graph = GraphManifest(spec.text)
     if is_parallel(policy.strategy):
-        yield from _check_parallel_settings(spec, policy)
+        yield from _check_parallel_settings(policy)
         yield from _check_runs_twice(graph, spec.key.name)
         yield from _check_scales_in_steps(spec, operator_mode, version)
         yield from _check_routed_component(graph, policy)
@@ -180,14 +180,7 @@ def _check_router_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
         yield _invalid("routerPolicy", f"{message}, or write mode: Isolation")
 
 
-def _check_parallel_settings(spec: Spec, policy: Policy) -> Iterator[Problem]:
-    if not policy.renames:
-        name = spec.key.name
-        message = (
-            f"with Parallel, each revision is a separate graph named r<10 hex>-{name}, so after the first "
-            f"rollout no graph is called {name} any more. To accept that, write renames: Accepted"
-        )
-        yield _invalid("strategy", message)
+def _check_parallel_settings(policy: Policy) -> Iterator[Problem]:
     if policy.replicas_from is ReplicasFrom.CLUSTER and policy.proof is not Proof.CLUSTER:
         yield _invalid("replicasFrom", NEEDS_CLUSTER)
 

@@ -83,7 +83,7 @@ def check_route_support(policy: Policy, controller: KthenaBehavior, *, assumed: 
         return
     message = (
         "a route needs a partition to keep one group of stable serving, but under Kthena "
-        f"{controller.version} a partition restarts groups. Write strategy: Parallel and renames: Accepted, "
+        f"{controller.version} a partition restarts groups. Write strategy: Parallel, "
         f"or leave the route out. {kthena_version_hint(controller, assumed=assumed)}"
     )
     yield problem("route" if policy.gateway.replaces else "gateway", "POLICY_INVALID", message)

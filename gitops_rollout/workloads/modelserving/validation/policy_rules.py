@@ -19,9 +19,7 @@ from gitops_rollout.workloads.validation.names import REVISION_PREFIX
 from gitops_rollout.workloads.validation.policy_rules import check_unused_settings
 from gitops_rollout.workloads.values import problem
 
-_UNSUPPORTED_STRATEGY = (
-    "a ModelServing supports the strategies InPlace (the default) and Parallel; write one of them"
-)
+_UNSUPPORTED_STRATEGY = "a ModelServing supports the strategies InPlace and Parallel; write one of them"
 
 
 def check_policy(policy: Policy) -> Iterator[Problem]:
@@ -34,15 +32,6 @@ def check_policy(policy: Policy) -> Iterator[Problem]:
 def check_parallel_policy(spec: Spec, policy: Policy) -> Iterator[Problem]:
     """Yield the policy settings and name lengths that strategy Parallel cannot support."""
     name = spec.key.name
-    if not policy.renames:
-        message = (
-            f"with Parallel, each revision is a separate ModelServing named r<10 hex>-{name}, so after the "
-            f"first rollout none is called {name} any more. To accept that, write renames: Accepted"
-        )
-        # The ModelServers that are generated for a ModelRoute follow the new names.
-        if policy.gateway is None or policy.gateway.model_routing is None:
-            message += ", and let ModelServers select its pods by label"
-        yield problem("strategy", "POLICY_INVALID", message)
     if policy.replicas_from is ReplicasFrom.CLUSTER and policy.proof is not Proof.CLUSTER:
         yield problem("replicasFrom", "POLICY_INVALID", NEEDS_CLUSTER)
     yield from check_parallel_labels(spec)

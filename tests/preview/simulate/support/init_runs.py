@@ -4,8 +4,8 @@ from gitops_rollout.api.controllers import Kthena
 from gitops_rollout.preview.simulate.repository import MemoryRepository
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.setup.planner import propose
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
 from gitops_rollout.setup.proposal.result import Request
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.project.checkout import ROOT
 

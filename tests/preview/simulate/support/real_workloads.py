@@ -11,8 +11,8 @@ from gitops_rollout.api.json_values import mapping
 from gitops_rollout.preview.simulate.repository import MemoryRepository
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from gitops_rollout.setup.planner import propose
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.setup.proposal.routes import GatewayChoice
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.routes import GatewayChoice
 from gitops_rollout.source.survey.folders import SourceFiles
 from tests.preview.simulate.support.init_runs import INIT_REQUESTS
 from tests.shared import shared

@@ -9,12 +9,11 @@ from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.metrics.engines import TITLES, Engine, name_other_server, parse_engine
 from gitops_rollout.api.metrics.pod_selectors import QuerySubject, find_metric_source
 from gitops_rollout.api.metrics.presets import ANSWERS_RATIO, TOKEN_TIME, Preset
+from gitops_rollout.api.policy.derivation import LATENCY_RATIO
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import list_exporters
 
-EQUAL_LOAD_RATIO = 1.5
-"""The proposed `maxRatio`. A comparison allows for unequal work by itself."""
 _LLAMA_METRICS = re.compile(r'--metrics\b|LLAMA_ARG_ENDPOINT_METRICS(?!", "value": "(0|false)")')
 _LLAMA_ROUTER = re.compile("--models-(dir|preset|max)|LLAMA_ARG_MODELS_")
 _LLAMA_KEY = re.compile("--api-key|LLAMA_API_KEY|LLAMA_ARG_API_KEY")
@@ -27,31 +26,23 @@ class Checks:
     engine: Engine
     names_engine: bool = False
     """Whether the policy must name the engine, because the spec does not reveal it."""
-    remedy: str = ""
-    """The change that makes the engine export its metrics; empty if it does already."""
-    rolls_back: bool = False
 
     @property
     def has_only_means(self) -> bool:
         return self.engine in TOKEN_TIME
 
-    def to_json(self, ratio: float = EQUAL_LOAD_RATIO) -> list[Object]:
+    def to_json(self) -> list[Object]:
         """Return the checks as a policy has them."""
-        # A stable that exports no metrics is no baseline, so the preset's absolute limit applies.
-        limits: Object = {"ttft": "2s", "itl": "200ms"}
-        common: Object = {
-            **({"engine": self.engine.value} if self.names_engine else {}),
-            **({"lowTraffic": "Pass", "onFailure": "Rollback"} if self.rolls_back else {}),
-        }
+        common: Object = {"engine": self.engine.value} if self.names_engine else {}
+        latency: Object = {"maxRatio": LATENCY_RATIO, "warmup": "2m", **common}
         if self.has_only_means:
-            return [{"preset": "itl", "maxRatio": ratio, "warmup": "2m", **common}]
-        checks: list[Object] = [{"preset": "errors", "max": "1%", **common}]
-        for preset, limit in limits.items():
-            latency: Object = {"max": limit} if self.remedy else {"maxRatio": ratio}
-            checks.append({"preset": preset, **latency, "warmup": "2m", **common})
-        if not self.remedy:
-            checks.append({"preset": "answers", "maxRatio": ANSWERS_RATIO, "warmup": "2m", **common})
-        return checks
+            return [{"preset": "itl", **latency}]
+        return [
+            {"preset": "errors", "max": "1%", **common},
+            {"preset": "ttft", **latency},
+            {"preset": "itl", **latency},
+            {"preset": "answers", **latency, "maxRatio": ANSWERS_RATIO},
+        ]
 
 
 def explain_checks(
@@ -59,8 +50,6 @@ def explain_checks(
     spec: Spec,
     declared_engines: Iterable[str],
     exported: Sequence[Engine] | None,
-    *,
-    rolls_back: bool,
 ) -> tuple[Checks | None, str]:
     """Return the checks that can work, and a note on their engine.
 
@@ -76,30 +65,27 @@ def explain_checks(
     named = source.engine if source else next(iter(serving), None)
     if exported and {*serving}.isdisjoint(exported):
         note = f"Prometheus has the metrics of {TITLES[exported[0]]} for its pods, so the checks read those."
-        return Checks(exported[0], names_engine=True, rolls_back=rolls_back), note
+        return Checks(exported[0], names_engine=True), note
     if named is None:
         declared = filter(None, map(parse_engine, declared_engines))
         assumed = next(
             (engine for engine in declared if find_metric_source(subject, Preset.TTFT, engine)), None
         )
-        return _assume_engine(assumed, spec, is_refuted=exported is not None, rolls_back=rolls_back)
+        return _assume_engine(assumed, spec, is_refuted=exported is not None)
     is_exported = named in (exported or ())
     if not is_exported and (obstacle := _describe_obstacle(named, spec)):
         return None, f"No metric checks: {obstacle}."
-    remedy = "" if is_exported else _metrics_remedy(named, spec)
+    if not is_exported and (remedy := _metrics_remedy(named, spec)):
+        return None, f"No metric checks until you {remedy}."
     note = ""
-    if remedy:
-        note = f"The checks have no data until you {remedy}. Do that with your next change."
-    elif exported is not None and not is_exported:
+    if exported is not None and not is_exported:
         note = (
             f"Prometheus has no metrics of {TITLES[named]} for its pods yet. Scrape them, then run `doctor`."
         )
-    return Checks(named, remedy=remedy, rolls_back=rolls_back), note
+    return Checks(named), note
 
 
-def _assume_engine(
-    declared: Engine | None, spec: Spec, *, is_refuted: bool, rolls_back: bool
-) -> tuple[Checks | None, str]:
+def _assume_engine(declared: Engine | None, spec: Spec, *, is_refuted: bool) -> tuple[Checks | None, str]:
     """Handle a spec whose images and commands name no engine that we know the metrics of."""
     if other := name_other_server(spec.text):
         return (
@@ -113,14 +99,12 @@ def _assume_engine(
         )
     doubt = f"{TITLES[declared]} is only assumed, from the inferenceEngine of its ModelServer"
     if is_refuted:
-        remedy = "If that is its engine, scrape the pods and propose the policy again"
+        remedy = "If that is its engine, scrape the pods and name it as `engine` in the checks"
         return None, f"No metric checks: {doubt}, and Prometheus has no such metrics for its pods. {remedy}."
-    remedy = _metrics_remedy(declared, spec)
-    note = (
-        f"{doubt}. With another engine, the checks get no data and hold every rollout; `doctor` tests that."
-    )
-    note += f" They also need you to {remedy}." if remedy else ""
-    return Checks(declared, True, remedy, rolls_back), note
+    if remedy := _metrics_remedy(declared, spec):
+        return None, f"No metric checks until you {remedy}. {doubt}."
+    note = f"{doubt}. With another engine, the checks get no data, and a gate asks you; `doctor` tests that."
+    return Checks(declared, names_engine=True), note
 
 
 def _describe_obstacle(engine: Engine, spec: Spec) -> str:
@@ -133,7 +117,7 @@ def _describe_obstacle(engine: Engine, spec: Spec) -> str:
     if _LLAMA_ROUTER.search(written):
         return "as a router, llama.cpp exports metrics only for one model at a time"
     if not _LLAMA_METRICS.search(written):
-        return "llama.cpp exports metrics only with --metrics. Once it has that, add the preset itl"
+        return "llama.cpp exports metrics only with --metrics"
     if _LLAMA_KEY.search(written):
         return "llama.cpp's metrics need its API key. Once Prometheus scrapes them, add the preset itl"
     return ""

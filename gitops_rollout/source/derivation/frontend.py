@@ -6,7 +6,7 @@ from dataclasses import replace
 from gitops_rollout.api.json_values import mapping, text
 from gitops_rollout.api.policy.gateway import Backend
 from gitops_rollout.api.workload import Spec
-from gitops_rollout.setup.proposal.routes import Route
+from gitops_rollout.source.derivation.routes import Route
 from gitops_rollout.workloads.dynamograph.manifest import GraphManifest
 from gitops_rollout.workloads.dynamograph.observation.frontend_readiness import FRONTEND_PORT
 from gitops_rollout.workloads.dynamograph.observation.pod_labels import (

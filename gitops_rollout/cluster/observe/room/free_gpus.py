@@ -12,16 +12,28 @@ from gitops_rollout.api.json_values import Object, at, name_of, namespace_of, te
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Spec, Thresholds
 from gitops_rollout.cluster.observe.replicas.quotas import is_in_scope
-from gitops_rollout.cluster.observe.room.node_autoscalers import Growth, NodeAutoscalers
+from gitops_rollout.cluster.observe.room.node_autoscalers import KARPENTER, Growth, NodeAutoscalers
 from gitops_rollout.cluster.observe.room.nodes import is_active, may_use
 from gitops_rollout.cluster.observe.room.placement import Demand, Ledger
 from gitops_rollout.cluster.observe.room.replacement import list_started, object_name, own_name_pattern
 from gitops_rollout.cluster.observe.room.rivals import NodeMatcher, find_rivals
-from gitops_rollout.cluster.observe.room.volcano import DEFAULT_QUEUE, QUEUE_ANNOTATION, VOLCANO, Queues
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.cluster.observe.room.volcano import (
+    API_VERSION,
+    DEFAULT_QUEUE,
+    QUEUE_ANNOTATION,
+    VOLCANO,
+    Queues,
+)
 from gitops_rollout.workloads.accelerators import accelerators_by_resource, read_accelerators
 from gitops_rollout.workloads.pod_sets import PodSet, list_pod_sets
 from gitops_rollout.workloads.registry import kind_named
+
+ROOM_KINDS = {
+    **dict.fromkeys(("Node", "Pod", "ResourceQuota"), "v1"),
+    **dict.fromkeys(("Queue", "PodGroup"), API_VERSION),
+    "NodePool": KARPENTER,
+}
+"""The kinds that the estimate reads, with their API versions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,8 +55,8 @@ class _GpuPods:
 class FreeGpus:
     """The GPUs that are left for one workload, by resource name."""
 
-    def __init__(self, cluster: ClusterFacts, spec: Spec) -> None:
-        listed = cluster.optional
+    def __init__(self, listed: Mapping[str, Sequence[Object]], spec: Spec) -> None:
+        """`listed` has the objects of `ROOM_KINDS` that could be read, and Cluster Autoscaler's status."""
         self._spec = spec
         # Without the list of pods, every GPU of a node would seem free.
         self._nodes = listed.get("Node", ()) if "Pod" in listed else ()
@@ -55,8 +67,9 @@ class FreeGpus:
         self._queues = Queues(listed.get("Queue", ()), listed.get("PodGroup", ()), self._nodes)
         self._queue = _volcano_queue(spec) if listed.get("Queue") else ""
         self._resource_quotas = {
-            f"ResourceQuota {name}": quota
-            for name, quota in cluster.optional_in("ResourceQuota", spec.key.namespace).items()
+            f"ResourceQuota {name_of(quota)}": quota
+            for quota in listed.get("ResourceQuota", ())
+            if namespace_of(quota) == spec.key.namespace
         }
 
         pod_sets = [pods for pods in list_pod_sets(spec) if accelerators_by_resource(pods.template)]

@@ -87,6 +87,19 @@ def service_steps(kind: Kind, spec: Spec, selected: str, *, is_autoscaled: bool)
     return (*first, *half, last) if count_sizes(kind, spec, first + half) > len(half) else (*half, last)
 
 
+def from_written(
+    written: Sequence[Step], count: int | None, *, is_weighted: bool
+) -> tuple[ProposedStep, ...]:
+    """Express a policy's own steps as percentages, to estimate the room that they need."""
+    total = count or 100
+    converted = []
+    for step in written:
+        percent = max(1, min(100, 100 * step.replicas.count_out_of(total) // total))
+        weight = step.traffic.weight if step.traffic and step.traffic.weight is not None else percent
+        converted.append(ProposedStep(step.name, percent, weight if is_weighted else None))
+    return tuple({step.percent: step for step in converted}.values())
+
+
 def count_entry_delays(kind: Kind, spec: Spec, steps: Sequence[ProposedStep], selected: str) -> int:
     """Return how many steps of a Service route add their frontends in a second gate, after the workers."""
     counts = kind.counts(spec.controls)

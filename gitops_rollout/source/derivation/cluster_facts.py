@@ -1,12 +1,13 @@
 """Interpret the objects of a cluster: controller versions, gateways, Prometheus and running workloads."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from typing import Protocol
 
 from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespace_of, sequence, text
-from gitops_rollout.api.workload import WorkloadKey
+from gitops_rollout.api.workload import Spec, Thresholds, WorkloadKey
 from gitops_rollout.source.lint.manifests.sync_objects import is_sync_tool_object
 from gitops_rollout.source.model_servers import find_server
 from gitops_rollout.source.passthrough.attachments.findings import LivePolicies
@@ -15,6 +16,16 @@ from gitops_rollout.workloads.registry import KINDS, kind_of, known_kinds
 
 _QUERY_SERVICE = re.compile(r"(^|-)(prometheus(-k8s|-server|-operated)?|thanos-query)$")
 _QUERY_PORTS = ("web", "http-web", "http")
+
+
+class Room(Protocol):
+    """The GPUs that are left for one workload. `FreeGpus` documents the members."""
+
+    def fits(self, replicas: Thresholds) -> bool: ...
+
+    def describe(self) -> str: ...
+
+    def describe_rivals(self) -> str: ...
 
 
 @dataclass(frozen=True)
@@ -31,6 +42,9 @@ class ClusterFacts:
     policies: LivePolicies | None = None
     optional: Mapping[str, tuple[Object, ...]] = field(default_factory=dict)
     """Nodes, pods, quotas, queues and other objects by kind, as far as they may be read."""
+    find_room: Callable[[Spec], Room] | None = None
+    scaled: frozenset[WorkloadKey] = frozenset()
+    """The workloads whose count is known to be set in the cluster, with or without an autoscaler."""
     _version: str = ""
     """The API server's, such as v1.33.2-eks-1234."""
 

@@ -11,18 +11,18 @@ from gitops_rollout.api.policy.gateway_schema import GatewayModel
 from gitops_rollout.api.policy.parsing import RouteFields
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.cluster.observe.routing.route_acceptance import ParentRef
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
-from gitops_rollout.setup.proposal.pickers import PickerProposal, propose_picker, with_live_objects
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.pickers import PickerProposal, propose_picker, with_live_objects
 from gitops_rollout.source.parsed_source import ObjectKey, Source
 from gitops_rollout.source.passthrough.references import Ref
 from gitops_rollout.workloads.observation.endpoint import Endpoint
 from gitops_rollout.workloads.protocol import ROUTER
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.workloads.routes.gateway_api.ownership import backends_of, list_rules, reaches_component
+from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
 from gitops_rollout.workloads.routes.gateway_api.target_port import pod_port
 from gitops_rollout.workloads.routes.kthena import selection
-from gitops_rollout.workloads.routes.kthena.objects import NamespacedName
+from gitops_rollout.workloads.routes.kthena.objects import NamespacedName, target_names
 from gitops_rollout.workloads.routes.neighbours import Neighbours
 from gitops_rollout.workloads.routes.objects import route_backends
 from gitops_rollout.workloads.routes.pool_roles import Roles
@@ -30,7 +30,7 @@ from gitops_rollout.workloads.routes.route_input import RouteInput
 
 WORKLOAD_HEADER = "x-workload"
 """Tells the workloads apart that get new routes on one Gateway, unless each has a hostname."""
-_STREAM_TIMEOUT = "1h"
+STREAM_TIMEOUT = "1h"
 """Covers a whole streamed answer. Envoy's default would cut it off after 15 seconds."""
 
 
@@ -55,12 +55,12 @@ class Route:
     notes: tuple[str, ...] = ()
     objects: tuple[Object, ...] = ()
     """Objects that the fields refer to and the source lacks."""
-    has_generated_backend: bool = False
-    """Whether an existing route leads to a backend that an operator creates, so that its port is unknown."""
     selected: str = ""
     """If Services are the route, the component that they select."""
     new_service: Object | None = None
     """The Service that the source lacks. It gets its own file, so that it outlasts a revised policy."""
+    rivals: tuple[str, ...] = ()
+    """If several routes lead to the pods, all of them as KIND/NAME."""
 
     @property
     def is_service(self) -> bool:
@@ -79,10 +79,13 @@ class RouteFinder:
 
     def find(self, spec: Spec) -> list[Route]:
         """Return the candidates, best first. A new route is offered only if the source has none."""
-        existing = [*self._model_routes(spec), *self._http_routes(spec)]
+        existing = self.find_existing(spec)
         # Without a route, traffic follows the replicas. A kind that cannot split them needs one.
         wants_route = not self.source.kinds[spec.key.kind].splits or bool(self.choice.name)
         return existing or (list(self._new_route(spec)) if wants_route else [])
+
+    def find_existing(self, spec: Spec) -> list[Route]:
+        return [*self._model_routes(spec), *self._http_routes(spec)]
 
     def model_servers(self, spec: Spec) -> list[NamespacedName]:
         """Return the ModelServers of the source that select a workload."""
@@ -98,9 +101,11 @@ class RouteFinder:
 
     def _model_routes(self, spec: Spec) -> Iterator[Route]:
         objects = self.source.passthrough.router_objects
-        names = {name for server in self.model_servers(spec) for _, name in objects.routes_to(server)}
-        for name in sorted(names):
-            yield Route({"route": f"{MODEL_ROUTE}/{name}"}, f"{MODEL_ROUTE} {name}")
+        servers = self.model_servers(spec)
+        for namespace, name in sorted({route for server in servers for route in objects.routes_to(server)}):
+            # Only one workload can take a ModelRoute over.
+            if target_names(objects.routes[namespace, name]) <= {server for _, server in servers}:
+                yield Route({"route": f"{MODEL_ROUTE}/{name}"}, f"{MODEL_ROUTE} {name}")
 
     def _http_routes(self, spec: Spec) -> Iterator[Route]:
         """Yield all routes to one backend together, and then each alone, in case one is refused."""
@@ -132,7 +137,6 @@ class RouteFinder:
             f"{HTTP_ROUTE} {' and '.join(backends)}",
             picker.notes,
             picker.objects,
-            has_generated_backend=not self._known(backend.namespace).get(backend.kind, backend.name),
         )
 
     def _target(self, spec: Spec, backend: Ref) -> Object:
@@ -223,11 +227,11 @@ class RouteFinder:
         gateway_fields = {**fields, **self._implementation((namespace, name))}
         profile = PROFILES.get(text(gateway_fields.get("implementation")), PROFILES[DEFAULT_PROFILE])
         if profile.timeouts:
-            gateway_fields["timeouts"] = {"request": _STREAM_TIMEOUT}
+            gateway_fields["timeouts"] = {"request": STREAM_TIMEOUT}
         elif profile.timeouts is None:
             notes.append(
                 "Some gateways end an answer after 15 seconds. If yours supports it, write gateway.timeouts: "
-                f"{{request: {_STREAM_TIMEOUT}}}."
+                f"{{request: {STREAM_TIMEOUT}}}."
             )
         yield Route(
             {"gateway": gateway_fields},

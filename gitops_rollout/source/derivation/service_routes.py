@@ -11,9 +11,9 @@ from gitops_rollout.api.policy.gateway import SERVICE_ROUTE, Backend
 from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec, WorkloadKey
-from gitops_rollout.setup.proposal.frontend import explain_missing_frontend, with_frontend
-from gitops_rollout.setup.proposal.routes import Route, RouteFinder
-from gitops_rollout.setup.proposal.server_ports import find_port
+from gitops_rollout.source.derivation.frontend import explain_missing_frontend, with_frontend
+from gitops_rollout.source.derivation.routes import Route, RouteFinder
+from gitops_rollout.source.derivation.server_ports import find_port
 from gitops_rollout.source.parsed_source import Source
 from gitops_rollout.source.passthrough.bypasses import serving_part
 from gitops_rollout.source.passthrough.followed_services import (
@@ -45,8 +45,13 @@ _POD_DISCOVERY = re.compile(r"pod-ip .*--k8s-label-selector[= ](\S+)")
 """The arguments with which the router of vLLM's production stack watches pods."""
 
 
-def find_service_routes(finder: RouteFinder, spec: Spec, frontends: Collection[str]) -> list[Route]:
-    """Return all Services of the serving component as one route, and then fewer, in case one is refused."""
+def find_service_routes(
+    finder: RouteFinder, spec: Spec, frontends: Collection[str] = (), *, may_add: bool = False
+) -> list[Route]:
+    """Return all Services of the serving component as one route, and then fewer, in case one is refused.
+
+    With `may_add`, a workload that has none gets a new one.
+    """
     key, kind = spec.key, finder.source.kinds[spec.key.kind].under(Strategy.PARALLEL)
     endpoints = role_endpoints(kind, spec.text, key.name)
     if key.kind == GRAPH:
@@ -85,7 +90,7 @@ def find_service_routes(finder: RouteFinder, spec: Spec, frontends: Collection[s
         # Any of them may be a proxy, so the new Service leads only to one that says so.
         ports = [each.port for each in sidecars if _PROXY.search(each.container)]
         settings["targetPort"] = next(iter(ports), None)
-    if len(ports) != 1:
+    if len(ports) != 1 or not may_add:
         return []
     name = next(_list_free_names(finder, key))
     had = (

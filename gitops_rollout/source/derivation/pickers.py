@@ -7,7 +7,7 @@ from gitops_rollout.api.json_values import Object, at, mapping, name_of, namespa
 from gitops_rollout.api.policy.gateway import Backend, Picker
 from gitops_rollout.api.policy.gateway_schema import PickerModel
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.setup.proposal.cluster_facts import ClusterFacts
+from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.workloads.revisions.record import LABEL_DOMAIN
 from gitops_rollout.workloads.routes.neighbours import Neighbours
 from gitops_rollout.workloads.routes.pickers.identity import without_defaults

@@ -1,0 +1,42 @@
+"""Keep the derivation of policies out of the tests of other mechanisms.
+
+Such a test writes the few fields that it is about. Here, every other field has the value that the changelog
+names for turning its default off: one step, no soak, no checks, no route, no capacity limit, and
+`onFailure: Hold`. The tests in `DERIVING`, those marked `derived`, and all subprocesses use the real defaults.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from unittest.mock import patch
+
+import pytest
+
+DERIVING = tuple(
+    f"tests/{name}"
+    for name in ("bench", "defaults", "manual", "node", "project", "sdk", "setup", "trial", "upgrade")
+)
+
+
+@contextmanager
+def nothing_derived() -> Iterator[None]:
+    from gitops_rollout.source.derivation import between_offers, derive  # noqa: PLC0415  # slow to import
+    from gitops_rollout.source.derivation.canary import Canary  # noqa: PLC0415
+
+    def merge_only(subject, **_options):
+        merged = subject.source.policy_with(subject.key, None, subject.default_policy)
+        return derive.DerivedPolicy(Canary(key=subject.key), merged)
+
+    with (
+        patch.object(derive, "derive_policy", merge_only),
+        patch.object(between_offers, "derive_standing_fields", lambda _subject: None),
+    ):
+        yield
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """This covers the fixtures of a module too."""
+    if item.nodeid.startswith(DERIVING) or item.get_closest_marker("derived"):
+        return (yield)
+    with nothing_derived():
+        return (yield)
