@@ -99,10 +99,10 @@ PHASES: tuple[Phase, ...] = (
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
     follow_planners,  # size a parallel rollout from the workers that Dynamo's planners run
-    rollback.publish_now,  # skip the gate of a `rollback --now`
+    rollback.publish_now,  # skip the gate of an immediate rollback
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
-    rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
+    rollback.continue_at_deadline,  # move the traffic of an immediate rollback without a merge
     record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     pool_lifecycle.retire_pickers,  # remove the endpoint pickers that no route needs
@@ -343,7 +343,7 @@ def why_command_refused(inputs: PlanInput, published: PublishedState) -> str:
 
 
 def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuilder) -> str:
-    """Explain why a `rollback --now` would not publish its target in this pass, by planning it. Else ""."""
+    """Explain why an immediate rollback would not publish its target in this pass. Else ""."""
     if inputs.command is None or not rollback.is_immediate(inputs.command):
         return ""
     target, planned = rollback.find_target(builder, inputs.command.revision), plan(inputs, published)
@@ -358,7 +358,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
         return f"{target.id} was not published, because it waits for {planned.closed}"
     obstacle = f"gate {planned.gate.step} comes first" if planned.gate is not None else "no step can be taken"
     obstacle = f"the candidate {candidate} must be removed first" if candidate is not None else obstacle
-    return f"{target.id} cannot be published at once, because {obstacle}; nothing was done. Leave out --now"
+    return f"{target.id} cannot be published at once, because {obstacle}"
 
 
 def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:

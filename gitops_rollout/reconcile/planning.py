@@ -92,7 +92,7 @@ def _may_act_without_merge(inputs: PlanInput, published: PublishedState) -> bool
 
 
 def _needs_live_counts(inputs: PlanInput, published: PublishedState) -> bool:
-    """Return whether a command, such as `rollback --now`, may start a rollout that the cluster must size."""
+    """Return whether a command, such as `rollback`, may start a rollout that the cluster must size."""
     state = published.file.state
     kind = inputs.kind.under(state.strategy)
     return inputs.command is not None and bool(

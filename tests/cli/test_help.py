@@ -38,7 +38,7 @@ def test_help_fits_and_its_examples_are_accepted(path):
 def test_the_commands_that_explanations_give_for_a_workload_are_accepted():
     remedies = " ".join(entry["do"] for entry in load_explanations().values())
     commands = set(re.findall(r"`gitops-rollout ([^`]* WORKLOAD[^`]*)`", remedies))
-    assert "rollback WORKLOAD --now" in commands
+    assert "rollback WORKLOAD" in commands
     assert all(map(parse, commands))
 
 

@@ -1,7 +1,7 @@
 """The rules of a story. They use only the operators' actions, the published output and the printed text."""
 
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from itertools import pairwise
 
@@ -261,7 +261,7 @@ class Judge(Model):
         target = after.offered if after.offered in targets else (*named, *targets)[0]
         if target == view.stable:
             has_effect = after.offered is None or after.offered not in after.pods
-        elif outcome.now:
+        elif outcome.now or self._can_roll_back(site, replace(outcome, now=True), target):
             has_effect = target in after.pods
         else:
             is_rolling_back = site.rollback is not None and site.rollback.is_started

@@ -129,7 +129,7 @@ class Player:
                 return
             target = known[-1]
         now = "--now" in options
-        command = Command(CommandKind.ROLLBACK, site.view.ids.get(target, ""), reason=_REASON, immediate=now)
+        command = Command.rollback(site.view.ids.get(target, ""), _REASON, now=now)
         self._deliver(name, "rollback", command, to=target, now=now)
 
     def promote(self, name, *options):

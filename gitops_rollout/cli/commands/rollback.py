@@ -25,7 +25,7 @@ class RollbackOptions:
             "--to", help="A number, revision or unique prefix from `history` (default: the previous stable)"
         ),
     ] = ""
-    now: Annotated[bool, typer.Option("--now", help="Skip the gate; only within the rollbackWindow")] = False
+    now: Annotated[bool, typer.Option("--now", help="Fail if the rollback would need a gate")] = False
     reason: Reason = ""
     form: FormatOption = OutputFormat.TEXT
     timeout: AnswerTimeout = ANSWER_TIMEOUT
@@ -37,15 +37,14 @@ class RollbackOptions:
 def rollback(aim: SelectedWorkload, options: RollbackOptions) -> None:
     """Return to an earlier revision, until you commit a fix or run `resume`.
 
-    This changes no pod until its gate is merged, unless you add --now. A former stable revision skips
-    freezes, windows, soaks and the policy's steps. It needs one gate within the policy's rollbackWindow, and
-    two beyond it. To stop a running rollout, use `abort`.
+    A former stable revision within the policy's rollbackWindow is published at once. An older one needs two
+    gates. Both skip freezes, windows, soaks and the policy's steps. To stop a running rollout, use `abort`.
 
     Examples:
-      gitops-rollout rollback chat --now
+      gitops-rollout rollback chat
       gitops-rollout rollback chat --to 3
     """
-    command = Command(CommandKind.ROLLBACK, revision=options.to, reason=options.reason, immediate=options.now)
+    command = Command.rollback(options.to, options.reason, now=options.now)
     deliver_and_exit(aim, command, options.form, timeout=options.timeout, verbose=options.verbose)
 
 

@@ -289,7 +289,7 @@ class Details:
         if self.report.can_abort:
             yield "To abort", f"gitops-rollout abort {target}"
         elif state is not None and state.candidate is None and state.stables and pods_fail:
-            yield "To return to the previous revision", f"gitops-rollout rollback {target} --now"
+            yield "To return to the previous revision", f"gitops-rollout rollback {target}"
 
 
 def describe_cost(report: WorkloadReport) -> str:

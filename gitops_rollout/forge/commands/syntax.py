@@ -57,15 +57,15 @@ def parse_command(verb_text: str, arguments: str) -> ParsedCommand:
     target = options.get("--to", "")
     if "--to" in _OPTIONS[verb] and not target and _TARGET.fullmatch(reason):
         raise Refused(f"to name a target, write `/rollout {verb} --to {reason}`")
+    if verb is CommandKind.ROLLBACK:
+        return ParsedCommand(Command.rollback(target.lower(), reason, now="--now" in options), workload)
     command = Command(
         verb,
-        revision=target.lower() if verb is CommandKind.ROLLBACK else "",
         step=normalize_step_name(target) if verb is CommandKind.PROMOTE else "",
         reason=reason,
         skip_soak="--skip-soak" in options,
         override="--override" in options,
         force="--force" in options,
-        immediate="--now" in options and verb is CommandKind.ROLLBACK,
     )
     return ParsedCommand(command, workload)
 
@@ -73,7 +73,7 @@ def parse_command(verb_text: str, arguments: str) -> ParsedCommand:
 def command_line(command: Command, key: WorkloadKey | None = None) -> str:
     """Format a command as a `/rollout` line. Without `key`, it applies to every workload of the gate."""
     flags = {
-        "--now": command.immediate,
+        "--now": command.forbids_gate,
         "--skip-soak": command.skip_soak,
         "--override": command.override,
         "--force": command.force,

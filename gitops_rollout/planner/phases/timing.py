@@ -296,7 +296,7 @@ def is_urgent(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> boo
 def immediate_rollback_deadline(
     inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
 ) -> datetime | None:
-    """Return when a gate of a `rollback --now` passes without a merge. None once all traffic has moved."""
+    """Return when a gate of an immediate rollback passes without a merge. None once all traffic has moved."""
     state = builder.state
     if (
         gate is None

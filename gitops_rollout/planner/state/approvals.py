@@ -162,7 +162,7 @@ class Approvals:
 
     @property
     def is_immediate(self) -> bool:
-        """Return whether `rollback --now` began this attempt."""
+        """Return whether an immediate rollback began this attempt."""
         return self.state.immediate == self.state.attempt
 
     @property

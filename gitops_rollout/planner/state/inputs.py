@@ -83,6 +83,8 @@ class Command:
     """The result that an external check reports."""
     immediate: bool = False
     """Whether a rollback is published at once, without its gate."""
+    may_open_gate: bool = False
+    """Whether a rollback that cannot be published at once is offered through a gate, instead of refused."""
     force: bool = False
     """Whether an abort moves all traffic as soon as stable has a ready replica, even if that overloads it."""
     _may_wait: bool = False
@@ -94,6 +96,16 @@ class Command:
     ABORT: ClassVar[Command]
     RETRY: ClassVar[Command]
     RESUME: ClassVar[Command]
+
+    @classmethod
+    def rollback(cls, revision: str = "", reason: str = "", *, now: bool = False) -> Command:
+        """Build a user's `rollback`. It acts at once if it can, and `now` forbids a gate in its place."""
+        return cls(CommandKind.ROLLBACK, revision, reason=reason, immediate=True, may_open_gate=not now)
+
+    @property
+    def forbids_gate(self) -> bool:
+        """Return whether it is `rollback --now`."""
+        return self.immediate and not self.may_open_gate
 
 
 Command.DECLINE, Command.ABORT = Command(CommandKind.DECLINE), Command(CommandKind.ABORT)

@@ -499,7 +499,7 @@ class State:
     autoscaling: Autoscaling | None = None
     """Set while a parallel rollout sizes its objects through autoscalers."""
     immediate: int | None = None
-    """The attempt that `rollback --now` began. Its gates pass at their deadlines, like those of an abort."""
+    """The attempt of an immediate rollback. Its gates pass at their deadlines, like those of an abort."""
     promoted: Promotion | None = None
     stableAnswers: tuple[StableAnswers, ...] = field(default=(), kw_only=True)  # noqa: N815
     """Stable's answers to the probes, if it stops before the candidate starts."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from gitops_rollout.api.errors import Refused
+from gitops_rollout.api.problems import Problem
 from gitops_rollout.output.gates.branches import without_drafts
 from gitops_rollout.output.workload_folder import WorkloadLocation
 from gitops_rollout.planner.controller_profile import select_profile
@@ -132,6 +133,25 @@ _PLAN_RULES: tuple[Callable[[_Case], Plan], ...] = (
 
 def decide(inputs: PlanInput, published: PublishedState, surroundings: Surroundings) -> RenderedPlan:
     """Return the workload's next state, gate and files. Raise Refused if its command cannot be carried out.
+
+    A rollback that cannot be published at once is offered through a gate, unless `--now` forbids that.
+    """
+    command = inputs.command
+    try:
+        return _apply_rules(inputs, published, surroundings)
+    except Refused as refusal:
+        if command is None or not command.immediate:
+            raise
+        why = str(refusal)
+    gated = _apply_rules(replace(inputs, command=replace(command, immediate=False)), published, surroundings)
+    if command.forbids_gate:
+        raise Refused(f"{why}; nothing was done. Leave out --now, and merge its gates")
+    note = Problem(code="ROLLBACK_GATED", message=why.removeprefix(f"{workload_ref(inputs.key)}: "))
+    return replace(gated, plan=replace(gated.plan, notes=(*gated.plan.notes, note)))
+
+
+def _apply_rules(inputs: PlanInput, published: PublishedState, surroundings: Surroundings) -> RenderedPlan:
+    """Plan the workload under all rules.
 
     A rule that stops a step adds a `Hold` to the input and plans again, so the planner alone decides which
     gates are exempt, such as those of an abort. If no rule objects, the planner runs once.

@@ -144,7 +144,7 @@ def _sync_remark(workload: WorkloadReport, state: State) -> str:
 
 
 def _traffic_remark(workload: WorkloadReport, state: State) -> str:
-    """Return a sentence that tells the user when `rollback --now` will move the traffic; "" if it has."""
+    """Return a sentence that tells the user when a rollback will move the traffic; "" if it has."""
     has_moved = state.offered is None and not state.published.has_traffic
     if not state.has_route or has_moved:
         return ""
@@ -225,7 +225,7 @@ def _lacks_pods(state: State) -> bool:
 def _gated_rollback(workload: WorkloadReport, state: State, command: Command) -> CommandResult:
     """Describe a rollback whose target is recorded but not published."""
     name, status = workload_ref(workload.key), status_of(workload).message
-    if command.immediate:
+    if command.forbids_gate:
         return CommandResult(False, f"the rollback of {name} is recorded, but not published: {status}")
     target = _find_rollback_target(state)
     if target != state.offered:
@@ -240,12 +240,9 @@ def _gated_rollback(workload: WorkloadReport, state: State, command: Command) ->
         headline = f"Rollback of {name} is recorded.\n{wait}"
         return CommandResult(True, headline, key=workload.key, headline=f"{headline}.")
     outcome = _describe_outcome(workload, state, command)
-    at_once = f"gitops-rollout rollback {name} --to {target} --now"
     return CommandResult(
         True,
-        f"Rollback of {name} only opens a gate, and no pod changes until it is merged: {status}. "
-        f"To publish it at once: {at_once}. {outcome}",
+        f"Rollback of {name} only opens a gate, and no pod changes until it is merged: {status}. {outcome}",
         key=workload.key,
-        headline=f"Rollback of {name} only opens a gate.\nNo pod changes until it is merged. "
-        f"To publish it at once:\n  {at_once}\n{outcome}",
+        headline=f"Rollback of {name} only opens a gate.\nNo pod changes until it is merged.\n{outcome}",
     )

@@ -15,7 +15,7 @@ import pytest
 from gitops_rollout.cli import fallback_cache
 from tests import gitrepo
 from tests.abort.faults import fill_disk
-from tests.cli.shell import Team, run
+from tests.cli.shell import Team
 from tests.cli.support.rollouts import CHAT, _roll_out, commit_change
 from tests.prepared import committed_once
 from tests.reconcile.support.specs import policy, serving
@@ -84,14 +84,11 @@ def test_a_refused_push_without_a_forge_names_the_command_to_run_in_the_pod(cana
     assert "--cache" not in result.err
 
 
-def test_a_rollback_after_completion_says_that_it_waits_and_how_to_publish_it(team: Team) -> None:
+def test_a_rollback_after_completion_is_published_at_once(team: Team) -> None:
     _roll_out(team)
     result = team("rollback", *CHAT)
-    first, _, command, *_ = result.out.splitlines()
-    assert (result.code, "only opens a gate" in first, is_restored(team)) == (0, True, False)
-    pasted = run(*shlex.split(command)[1:], "--cache", team.folder / "cache")
-    assert (pasted.code, is_restored(team)) == (0, True)
-    assert pasted.out.startswith("Rollback published for ms/chat")
+    assert (result.code, is_restored(team)) == (0, True)
+    assert result.out.startswith("Rollback published for ms/chat")
 
 
 def test_a_rollback_takes_a_history_number(team: Team) -> None:

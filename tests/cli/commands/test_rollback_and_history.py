@@ -36,9 +36,12 @@ def test_rollback_restores_the_revision_and_holds_it(moved: Team) -> None:
 
 
 def test_resume_ends_a_rollback(moved: Team) -> None:
-    moved("rollback", *CHAT, "--to", revisions(moved)[0])
+    old, new = revisions(moved)
+    moved("rollback", *CHAT, "--to", old)
+    while moved.gates():
+        moved("gate", "approve", *CHAT)
     assert moved("resume", *CHAT).code == 0
-    assert reason_and_command(moved) == ("Stable", "")
+    assert moved.json("status", *CHAT)["workloads"][0]["offered"] == new
 
 
 def test_rollback_to_an_unknown_revision_lists_the_known_ones(moved: Team) -> None:

@@ -21,12 +21,12 @@ def parse(line):
         ('abort --reason="p99 is 9s"', Command(CommandKind.ABORT, reason="p99 is 9s")),
         ("abort --now crash on --max-len", Command(CommandKind.ABORT, reason="crash on --max-len")),
         ("abort tokens/s dropped", Command(CommandKind.ABORT, reason="tokens/s dropped")),
-        ("rollback", Command(CommandKind.ROLLBACK)),
+        ("rollback", Command.rollback()),
         (
             "rollback too slow --now --to=3",
             Command(CommandKind.ROLLBACK, "3", reason="too slow", immediate=True),
         ),
-        ("rollback --reason 'not --now'", Command(CommandKind.ROLLBACK, reason="not --now")),
+        ("rollback --reason 'not --now'", Command.rollback(reason="not --now")),
         ("promote --to 100%", Command(CommandKind.PROMOTE, step="100pct")),
     ],
 )

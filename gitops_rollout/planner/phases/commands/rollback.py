@@ -4,9 +4,10 @@ The planner calls these functions in order:
 
 1. `why_refused` checks the command and its target, the revision to return to.
 2. `hold_target` makes the target the desired revision. If it is stable, the rollback is published at once,
-   like an abort. Any other target is offered through a gate.
-3. With `--now`, `publish_now` starts the target's pods without a merge. The target must be within the
-   policy's `rollbackWindow`.
+   like an abort. Any other target is offered.
+3. `publish_now` starts the target's pods without a merge. The target must be within the policy's
+   `rollbackWindow`. If this *immediate* form is refused, `decide` plans the command again without it, which
+   leaves the gate open. `--now` forbids that.
 4. In later passes, its traffic follows on proof from the cluster, on a merge, or through
    `continue_at_deadline`. The pods that it replaces stop only on proof or after a merge.
 
@@ -55,8 +56,8 @@ def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> st
         veto = state.veto_of(target.id)
         cause = veto.outcome if veto is not None else "is not among them"
         return (
-            f"--now only returns to the last {plural(window, 'stable revision')} (rollbackWindow), and "
-            f"{target.id} {cause}: leave out --now, and merge its gates"
+            f"only the last {plural(window, 'stable revision')} (rollbackWindow) can return at once, and "
+            f"{target.id} {cause}"
         )
     return _why_invalid(inputs, builder, target) or strategy_of(inputs.kind).why_revisions_mix(
         inputs, builder, target.id
@@ -203,7 +204,7 @@ def _source_digest(inputs: PlanInput, builder: PlanBuilder) -> str:
 
 
 def publish_now(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Take the gate of a `rollback --now` in the pass that offers its revision."""
+    """Take the gate of an immediate rollback in the pass that offers its revision."""
     if not is_immediate(inputs.command):
         return builder
     revisions_share_object = strategy_of(inputs.kind).one_object
@@ -239,7 +240,7 @@ def _may_take_now(inputs: PlanInput, builder: PlanBuilder, gate: gates.Gate) -> 
 
 
 def _mark_immediate(builder: PlanBuilder) -> PlanBuilder:
-    """Record `--now` for later passes, if the target is published but needs more gates to get traffic."""
+    """Record the rollback for later passes, if its target is published but needs gates to get traffic."""
     state = builder.state
     has_traffic_gates = state.has_route or state.graph(state.candidate) is not None
     if builder.rolling_out and has_traffic_gates and gates.targets_former_stable(state):
@@ -248,7 +249,7 @@ def _mark_immediate(builder: PlanBuilder) -> PlanBuilder:
 
 
 def continue_at_deadline(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilder:
-    """Take the next gate of a `rollback --now` once it has waited long enough for proof."""
+    """Take the next gate of an immediate rollback once it has waited long enough for proof."""
     if not builder.approvals.is_immediate:
         return builder
     # The deadline applies to the published state, not to one that this plan or a user has just changed.
@@ -281,7 +282,7 @@ def _may_take_without_proof(inputs: PublishedPlanInput, builder: PlanBuilder, ga
 
 
 def is_immediate(command: Command | None) -> bool:
-    """Return whether the command is `rollback --now`."""
+    """Return whether the command is a rollback that skips its gate."""
     return command is not None and command.kind is CommandKind.ROLLBACK and command.immediate
 
 

@@ -109,7 +109,7 @@ def test_now_is_refused_where_a_parallel_candidate_has_to_drain_first():
     while stage.gate is not None:
         stage.merge()
     stage.source(graphs.graph("engine:3.0.0")).settle().merge()
-    assert "must be removed first; nothing was done" in stage.refusal(replace(NOW, revision="1"))
+    assert "must be removed first" in stage.refusal(replace(NOW, revision="1"))
 
 
 @pytest.mark.parametrize("shape", SHAPES)
