@@ -45,6 +45,14 @@ def give_all_traffic(world):
             world.settle()
 
 
+def finish(world):
+    """Confirm the route, and let the deadlines do the rest."""
+    wait(world)
+    assert "-drained-" in world.gate()
+    world.merge()
+    return wait(world)
+
+
 @pytest.mark.parametrize(
     ("file", "text"),
     [
@@ -66,12 +74,12 @@ def test_stable_keeps_its_pods_until_the_named_file_is_fixed(world, file, text):
     assert workload_metrics_of("test", report).blocked
 
     commit(world, {"rollout.yaml": POLICY, "chat.yaml": SPEC, "values.yaml": "replicaCount: 2\n"})
-    assert wait(world).state.stable == report.state.candidate
+    assert finish(world).state.stable == report.state.candidate
 
 
 def test_unconfirmed_rollback_asks_for_a_merge(world):
     give_all_traffic(world)
-    wait(world)
+    finish(world)
     world.poll(Command(CommandKind.ROLLBACK, immediate=True))
     report = wait(world)
     assert workload_metrics_of("test", report).blocked == ("ROLLBACK_UNCONFIRMED",)
@@ -99,7 +107,7 @@ def test_open_default_gate_outlasts_a_refused_spec_but_not_an_unknown_policy(wor
 
 def test_an_export_leaves_out_the_empty_object_that_awaits_the_next_merge(world):
     give_all_traffic(world)
-    state = wait(world).state
+    state = finish(world).state
     assert [*state.orphans] == ["chat"]
     with world.open() as runner:
         export = plan_export(runner)

@@ -192,8 +192,8 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
     if snapshot.scenario == "cluster-postponed" and phase == "update":  # its approval outlasts the wait
         assert len(stage.merged) == bool(snapshot.merged)
     final = comparable_specs(snapshot, stage)
-    if snapshot.scenario == "plain-init" and phase == "update":  # deadlines still clean up
-        assert not {"drained", "complete"} & set(stage.merged)
+    if snapshot.scenario == "plain-init" and phase == "update":  # deadlines clean up after one merge
+        assert (stage.merged.count("drained") <= 1, "complete" in stage.merged) == (True, False)
         if workload.state.orphans:  # the stopped object stays until the next merge
             (path,) = (path for path in final if path.endswith("/modelserving.yaml"))
             assert final.pop(path)["replicas"] == 0

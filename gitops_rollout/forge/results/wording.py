@@ -16,6 +16,7 @@ from gitops_rollout.planner.state.gate import rollout_steps
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.timestamps import parse_timestamp
+from gitops_rollout.planner.strategies.graphs import is_shut_down
 from gitops_rollout.planner.traffic.rounds import has_given_up_capacity
 from gitops_rollout.planner.traffic.route_kinds import published_share
 from gitops_rollout.reconcile.report.pass_report import WorkloadReport
@@ -42,7 +43,7 @@ def needs_no_more_gates(kind: Kind, state: State) -> bool:
         return False
     if state.accepted.parsed_policy.proof is Proof.CLUSTER:
         return is_last_step or state.approvals.once
-    return state.cleans_up_at_deadline and state.published.weight == 100
+    return state.cleans_up_at_deadline and is_shut_down(state, state.stable) and state.published.weight == 100
 
 
 def describe_obstacle(report: WorkloadReport) -> str:

@@ -1,7 +1,8 @@
 """Pass the gates that only remove unused pods and objects at their deadline (`cleanup: Deadline`).
 
-The deadline stands in for missing knowledge only. If the cluster or a metric check speaks against the gate,
-it opens for a person. An urgent gate opens too, so that a merge can shorten the wait.
+Stable's pods are unused only once the cluster or a merge has confirmed the route (see `unattended`). Until
+then, or if the cluster or a metric check speaks against the gate, it opens for a person. An urgent gate opens
+too, so that a merge can shorten the wait.
 """
 
 from gitops_rollout.planner.phases import due_gate, timing

@@ -82,6 +82,11 @@ _TARGET_UNCONFIRMED = Problem(
     message="nothing has confirmed that the rollback's pods serve, so the previous pods keep running: "
     "merge the gate when the new ones are ready, or if they need the GPUs",
 )
+_ROUTE_UNCONFIRMED = Problem(
+    code="CLEANUP_HELD",
+    message="nothing has confirmed that stable's traffic has moved, so no deadline stops its pods: merge the "
+    "gate once the route is synced",
+)
 
 
 class Authority(Enum):
@@ -94,7 +99,10 @@ class Authority(Enum):
     CLEANUP_DEADLINE = auto()
     """`cleanup: Deadline` removes unused pods and objects."""
     ROLLBACK_DEADLINE = auto()
-    """An abort, a drain or a `rollback --now` has waited for as long as the policy's timeouts allow."""
+    """An abort, a drain or an immediate rollback has waited for as long as the policy's timeouts allow."""
+
+
+_DEADLINES = frozenset({Authority.CLEANUP_DEADLINE, Authority.ROLLBACK_DEADLINE})
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +123,14 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
     """Decide whether the due gate may pass without a merge."""
     if gate is None:
         return UnattendedDecision()
+    decision = _weigh_doubts(inputs, builder, gate)
+    if any(map(decision.allows, _DEADLINES)) and _stops_stable_unconfirmed(inputs, builder, gate):
+        others = decision.authorities - _DEADLINES
+        return UnattendedDecision(others, objection=None if others else _ROUTE_UNCONFIRMED)
+    return decision
+
+
+def _weigh_doubts(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> UnattendedDecision:
     state = builder.state
     authorities = _find_authorities(inputs, builder, gate)
     if harm := _find_cleanup_harm(inputs, builder, gate):
@@ -231,7 +247,7 @@ def _moves_forward(state: State, gate: Gate) -> bool:
 
 
 def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
-    """Return whether a `rollback --now` would stop pods although its own are not known to serve."""
+    """Return whether an immediate rollback would stop pods although its own are not known to serve."""
     state = builder.state
     # Without a route or without surge, each step of a Parallel rollout also shrinks stable.
     shrinks_stable = not state.has_route or builder.policy.capacity.forbids_surge
@@ -243,6 +259,18 @@ def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     if last is not None and last.base and last.step.endswith(TRAFFIC_SUFFIX):
         return False
     return bool(inputs.observation.missing((LIVE, Fact(FactType.ROUTABLE, gate.revision))))
+
+
+def _stops_stable_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a gate would stop pods of stable although its route is not known to be synced."""
+    state, last = builder.state, builder.approvals.last
+    if not (builder.rolling_out and state.has_route and gate.step in (gates.DRAINED, gates.COMPLETE)):
+        return False
+    if gate.step == gates.COMPLETE and graphs.is_shut_down(state, state.stable):
+        return False
+    # Stable may stop in several stages. The first one has confirmed the route for the rest.
+    is_confirmed = last is not None and (last.attempt, last.step) == (state.attempt, gates.DRAINED)
+    return not is_confirmed and inputs.observation.answer_to(LIVE) is not Answer.YES
 
 
 def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:

@@ -42,8 +42,9 @@ def running(stage):
 def started(mode):
     """Return a rollout that needs no more merges."""
     if mode == "Deadline":
-        stage = wait(graphs.mid_rollout("half", "half-traffic", terms=DEADLINE))
-        return stage.through("all", "all-traffic")
+        stage = graphs.mid_rollout("half", "half-traffic", terms=DEADLINE)
+        stage.is_seen_synced = True
+        return wait(stage).through("all", "all-traffic")
     terms = policy(*(replace(part, gate=GateMode(mode)) for part in STEPS), proof=Proof.CLUSTER)
     stage = observed.mid_rollout(terms=terms)
     if mode == "Merge":
@@ -148,6 +149,14 @@ def test_deadline_of_a_rollback_stops_no_pod(capacity):
 def test_merged_traffic_lets_a_rollback_clean_up():
     stage = wait(started("Deadline")).run_command(NOW).through("all-traffic")
     assert running(wait(stage)) == {OLD: SIZES}
+
+
+def test_without_a_cluster_a_rollback_stops_the_replaced_pods_only_after_a_merge():
+    stage = wait(started("Deadline"))
+    stage.is_seen_synced = False
+    wait(stage.run_command(NOW).through("all-traffic"))
+    assert (stage.sizes[NEW], stage.gate.step) == (SIZES, "drained")
+    assert running(wait(stage.merge())) == {OLD: SIZES}
 
 
 @pytest.mark.parametrize("mode", ["Once", "Deadline"])

@@ -1,7 +1,7 @@
 """Builders and a `Stage` for a DynamoGraphDeployment under the Parallel strategy (one graph per revision)."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from gitops_rollout.api.documents.emit import emit
@@ -12,7 +12,8 @@ from gitops_rollout.api.policy.gateway import Backend, Gateway
 from gitops_rollout.api.policy.policy import Policy, Step
 from gitops_rollout.api.policy.strategy import Capacity, Strategy
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.planner.state.inputs import Command
+from gitops_rollout.planner.state.facts import LIVE, Answer, Observation
+from gitops_rollout.planner.state.inputs import Command, PlanInput
 from gitops_rollout.reconcile.rendered_plan import RenderedPlan, offered_impact
 from gitops_rollout.workloads.dynamograph.kind import DYNAMO_GRAPH
 from gitops_rollout.workloads.protocol import Kind
@@ -85,8 +86,14 @@ class GraphStage(RoutedStage):
 
     all_codes: set[str] = field(default_factory=set)
     """The note codes of all passes so far."""
+    is_seen_synced: bool = False
+    """Whether a cluster shows each commit as applied, and nothing else, as is possible under Manual proof."""
     key: ClassVar[WorkloadKey] = KEY
     kind: ClassVar[Kind] = DYNAMO_GRAPH
+
+    def plan_input(self, command: Command | None = None) -> PlanInput:
+        inputs = super().plan_input(command)
+        return replace(inputs, observation=Observation({LIVE: Answer.YES})) if self.is_seen_synced else inputs
 
     @property
     def graphs(self) -> dict[str, Object]:

@@ -104,8 +104,8 @@ def traffic_gate_lines(_key: WorkloadKey, context: GateContext, gate: Gate) -> l
     elif gate.weight == 100 and state.cleans_up_at_deadline:
         limit = format_duration(state.accepted.parsed_policy.timeouts.drain)
         effects.append(
-            f"After any soak, and at least {limit}, the pods of {state.stable} stop without another merge. "
-            f"Abort before then if the route has not synced, or if {gate.revision} misbehaves."
+            f"After any soak, and at least {limit}, the pods of {state.stable} stop without another merge, "
+            "if the service sees the route in the cluster. Otherwise a further gate opens."
         )
     return [*confirmation_lines(*facts), *(effects or ["The merge moves no traffic."])]
 
