@@ -636,7 +636,8 @@ class _Planner:
             fields = with_at(
                 fields, ("source", "paths"), [*sequence(at(fields, "source", "paths")), target.folder]
             )
-        is_withheld = any(warning.code == "SECRET_NOT_PUBLISHED" for warning in review.source.warnings)
+        findings = (*review.source.warnings, *review.source.problems)
+        is_withheld = any(finding.code == "SECRET_NOT_PUBLISHED" for finding in findings)
         if is_withheld and same_repository(pipeline.source.url, pipeline.output.url):
             self.notes.assumed.append(
                 "Plain Secrets are published (`secrets: true`). Their values are already in this repository."

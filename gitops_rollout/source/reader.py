@@ -59,6 +59,7 @@ from gitops_rollout.source.parsed_source import (
     SourceObjects,
     Specs,
 )
+from gitops_rollout.source.passthrough.withheld_secrets import refuse_needed_secrets
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 from gitops_rollout.source.retired_owners import warn_of_retired_owners
@@ -102,6 +103,8 @@ class SourceReader:
     """Whether the pipeline has credentials for sending router policies."""
     has_metrics: bool | None = None
     """Whether the pipeline names a Prometheus; None where files are read without settings."""
+    may_publish_secrets: bool = False
+    """Whether the real pipeline may have `secrets: true`, because files are read without its settings."""
     restriction: Restriction = field(default_factory=Restriction)
     default_policy: str | None = None
     helm: HelmRunner | None = None
@@ -236,6 +239,11 @@ class SourceReader:
             *(warning for item in items for warning in item.warnings),
             *warn_of_retired_owners(repository, commit, grouped.accepted_objects),
         }
+        withheld = [
+            item
+            for item in grouped.rest
+            if item.category is ItemCategory.KEPT and (item.group, item.kind) == ("", "Secret")
+        ]
         source = Source(
             commit=commit,
             specs=Specs(_add_device_claims(specs, grouped.accepted_objects, load_content), load_content),
@@ -266,11 +274,10 @@ class SourceReader:
             chart_digests=releases.remote.used,
             rendered_origins=_list_origins(releases, items),
             withheld_secrets=frozenset(
-                ObjectKey(item.namespace, item.group, item.kind, item.name)
-                for item in grouped.rest
-                if item.category is ItemCategory.KEPT and (item.group, item.kind) == ("", "Secret")
+                ObjectKey(item.namespace, item.group, item.kind, item.name) for item in withheld
             ),
         ).without_irrelevant_warnings()
+        source = refuse_needed_secrets(source, () if self.may_publish_secrets else withheld)
         return add_autoscaler_warnings(source, grouped.accepted_objects.values(), self.default_policy)
 
     def _judge_unquoted(

@@ -117,7 +117,9 @@ class SideReader:
             dropped=location.dropped,
         )
         # Without settings, a policy that needs a cluster or metrics may well have them.
-        return reader if self.has_settings else replace(reader, allows_cluster_proof=True, has_metrics=None)
+        if self.has_settings:
+            return reader
+        return replace(reader, allows_cluster_proof=True, has_metrics=None, may_publish_secrets=True)
 
 
 def read_side(

@@ -8,7 +8,7 @@ Secret of whole encrypted files, which a pod decrypts, needs `secrets: true`.
 
 Problem codes:
 
-- SECRET_NOT_PUBLISHED (warning): a Secret with a plain value is skipped.
+- SECRET_NOT_PUBLISHED: a Secret with a plain value is skipped. That is a warning, unless a workload needs it.
 - SOPS_NOT_DECRYPTED: nothing would decrypt the object, so it is not published.
 - SOPS_PUBLISHED (warning): it is published, and the tool that applies the output may be unable to decrypt it.
 """

@@ -7,6 +7,7 @@ kind.
 
 import json
 import posixpath
+from collections import Counter
 from collections.abc import Iterator, Mapping
 
 from gitops_rollout.api.config_maps import ReadableKeys
@@ -55,6 +56,15 @@ def find_references(value: Json) -> Iterator[tuple[str, str]]:
         if field in _REFERENCE_LISTS:
             listed_names = (text(mapping(entry).get("name")) for entry in sequence(member))
             yield from ((_REFERENCE_LISTS[field], name) for name in listed_names if name)
+
+
+def find_required_secrets(value: Json) -> set[str]:
+    """Return the names of the Secrets that `value` names, apart from those that are marked as optional."""
+    names = Counter(name for kind, name in find_references(value) if kind == "Secret")
+    for field, member in find_fields(value, _ALL_FIELDS):
+        if at(member, "optional") is True:
+            names -= Counter(name for kind, name in find_references({field: member}) if kind == "Secret")
+    return set(names)
 
 
 _CONFIG_MAP_FIELDS = frozenset(field for field, (kind, _) in _REFERENCE_FIELDS.items() if kind == "ConfigMap")
