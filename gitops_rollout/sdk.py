@@ -142,7 +142,8 @@ def probe(  # noqa: PLR0913  # all but one are optional keywords
 def run_pass(config: str | PathLike[str], pipeline: str | None = None) -> Report:
     """Run one pass with a settings file, as the service does. Raises RolloutError if the pass fails.
 
-    `pipeline` is needed if the file has several. Refused input does not raise: see `Report.refused`.
+    `pipeline` is needed if the file has several. Refused input does not raise: see `Report.refused`. Nor
+    does a failing forge or Prometheus, or a blocked workload: see `Report.failed`.
     """
     settings = load_settings(Path(config))
     selected = select_pipeline(settings, pipeline)

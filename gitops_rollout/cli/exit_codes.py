@@ -4,9 +4,7 @@ from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """An exit code. A workload that is blocked or waiting is not an error: the command prints that and exits
-    0.
-    """
+    """An exit code. A waiting workload is no error, and a blocked one only for a command that must act."""
 
     FINE = 0
     FAILED = 1

@@ -106,8 +106,8 @@ def adopt(  # noqa: PLR0917
       gitops-rollout adopt
       gitops-rollout adopt --take --push
 
-    Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change, or
-    the hand-over is held, was refused or is not recorded in Git.
+    Exit codes: 0 no running object would change, 1 error, 2 bad settings, 3 something would change, a
+    workload is blocked, or the hand-over is held, was refused or is not recorded in Git.
     """
     if (former_owner or push) and not take:
         raise typer.BadParameter("it needs --take", param_hint="--from" if former_owner else "--push")
@@ -146,7 +146,7 @@ class AdoptionOutcome:
 
     @property
     def is_refused(self) -> bool:
-        return self.would_change or self.is_held or bool(self.report.refused)
+        return self.would_change or self.is_held or self.report.refused or self.report.has_blocked_workload
 
     @property
     def is_made(self) -> bool:
@@ -235,7 +235,7 @@ def run_adoption(  # noqa: PLR0915
             adoption.effect in (AdoptionEffect.CHANGES, AdoptionEffect.REFUSED)
             for adoption in by_folder.values()
         )
-        is_refused = would_change or is_held or bool(report.refused)
+        is_refused = would_change or is_held or report.refused or report.has_blocked_workload
         # While the output differs from what runs, a working owner is better than none.
         if take and not (is_refused and any(owner.state is OwnerState.ACTIVE for owner in survey.owners)):
             if found.is_blocked and not survey.is_blocked:

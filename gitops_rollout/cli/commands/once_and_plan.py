@@ -20,6 +20,7 @@ from gitops_rollout.cli.printing.layout import Verbose
 from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import for_each_pipeline
 from gitops_rollout.reconcile.report import json_output
+from gitops_rollout.reconcile.report.failures import failures_of
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
@@ -35,7 +36,8 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
 
     It lists the workloads that changed or need attention. Without --pipeline, it runs all pipelines in order.
 
-    Exit codes: 0 success, 1 an error, 2 bad settings, 3 some input was refused and the rest was processed.
+    Exit codes: 0 success, 1 an error, a failing system or a blocked workload, 2 bad settings, 3 some input
+    was refused and the rest was processed.
     """
 
     def run(runner: PipelineRunner) -> Report:
@@ -53,7 +55,15 @@ def once(where: SelectedPipeline, form: FormatOption = OutputFormat.TEXT, verbos
     with console.spinner("Running a pass"):
         report = run_single_pass(where.settings, where.pipeline, run)
     report = replace(report, warnings=(*report.warnings, *lint_single_pass(where.settings, where.pipeline)))
-    print_pass_and_exit(report, where, form, blind=ExitCode.FAILED, verbose=verbose)
+    report = complete_commands(replace(report, failures=failures_of(report)), where.cli_options)
+    formatter = where.formatter(Tense.DID)
+    if form is OutputFormat.JSON:
+        console.show_json(json_output.report_json(report, formatter))
+    else:
+        rollouts.show_pass(report, formatter, verbose=verbose)
+    if report.failed:
+        raise typer.Exit(ExitCode.FAILED)
+    raise typer.Exit(ExitCode.REFUSED if report.refused else ExitCode.FINE)
 
 
 @for_each_pipeline
@@ -83,26 +93,4 @@ def plan(
         rollouts.show_policies(origins)
     if report.source_error:
         raise typer.Exit(ExitCode.FAILED)
-    raise typer.Exit(ExitCode.REFUSED if report.refused else ExitCode.FINE)
-
-
-def print_pass_and_exit(
-    report: Report,
-    where: SelectedPipeline,
-    form: OutputFormat,
-    *,
-    blind: ExitCode = ExitCode.FINE,
-    verbose: bool = False,
-) -> None:
-    """Print the report of a finished pass and exit.
-
-    `blind` is the exit code to use if the source could not be read or the cluster could not be reached.
-    """
-    report, formatter = complete_commands(report, where.cli_options), where.formatter(Tense.DID)
-    if form is OutputFormat.JSON:
-        console.show_json(json_output.report_json(report, formatter))
-    else:
-        rollouts.show_pass(report, formatter, verbose=verbose)
-    if report.source_or_cluster_unreachable:
-        raise typer.Exit(blind)
     raise typer.Exit(ExitCode.REFUSED if report.refused else ExitCode.FINE)

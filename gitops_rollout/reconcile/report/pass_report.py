@@ -213,6 +213,17 @@ class Report:
         return has_problems or apply_refused or self.still_refused
 
     @property
+    def has_blocked_workload(self) -> bool:
+        return any(workload.blocked for workload in self.workloads)
+
+    @property
+    def failed(self) -> bool:
+        """Return whether a part of a finished pass did not happen (exit code 1), apart from refused input."""
+        refused = self.apply_result.problems if self.apply_result is not None else ()
+        has_failure = any(failure.problem not in refused for failure in self.failures)
+        return has_failure or self.has_blocked_workload or self.source_or_cluster_unreachable
+
+    @property
     def source_or_cluster_unreachable(self) -> bool:
         """Return whether the source could not be read, or the cluster could not be reached for applying."""
         return bool(
@@ -229,11 +240,13 @@ class Report:
         """Return whether another pass at the same refs would give the same result, and so can be skipped.
 
         That is not the case if the result depends on the cluster or on metrics, or if kustomize or helm
-        failed, which may be a temporary fault of this machine.
+        failed, which may be a temporary fault of this machine. A skipped pass would also hide a blocked
+        workload.
         """
         return (
             self.had_nothing_to_push
             and not self.source_error
+            and not self.has_blocked_workload
             and not any(workload.depends_on_cluster or workload.metric_checks for workload in self.workloads)
             and all(
                 problem.code not in ("KUSTOMIZE_FAILED", "HELM_FAILED", "HELM_DIGEST")

@@ -88,6 +88,13 @@ def test_taking_over_publishes_the_output_unless_that_could_move_a_rollout(team:
     assert (ran.code, "some changes are not published yet" in ran.err) == (1, True)
 
 
+def test_taking_over_a_blocked_workload_is_refused(team: ApplyingPipeline) -> None:
+    path = f"rollouts/{team.namespace}/chat/capacity/modelserving.yaml"
+    gitrepo.commit_files(team.team.output, "main", {path: "a: b\n"})
+    team.commit({"chat.yaml": serving()})
+    assert team("adopt", "--take").code == 3
+
+
 def test_adopt_takes_over_objects_that_flux_applied(team: ApplyingPipeline, tmp_path: Path) -> None:
     team.commit({"chat.yaml": serving()})
     team("once", port=1)  # published, and not applied
