@@ -3,23 +3,84 @@
 A new output branch starts by publishing the source without gates, which would overwrite the running
 workloads. So before creating the branch, a pass looks for evidence that it existed before: gate branches that
 were based on it, or any ref that contains this pipeline's rollout files.
+
+None of those need be left, and without a cluster nothing shows the running workloads. Such a pipeline
+therefore pushes a *marker*: a ref to an empty commit, which only says that the output was published.
 """
 
-from collections.abc import Iterator, Mapping
+import hashlib
+from collections.abc import Iterator, Mapping, Sequence
 
 from gitops_rollout.api.documents.load import load_published
-from gitops_rollout.api.errors import PushRejected, Refused
+from gitops_rollout.api.errors import (
+    BranchProtected,
+    CredentialsRefused,
+    PushRejected,
+    Refused,
+    RemoteUnavailable,
+)
 from gitops_rollout.api.json_values import at, text
+from gitops_rollout.api.problems import Problem
+from gitops_rollout.api.settings.settings import OutputSettings
 from gitops_rollout.api.workload import WorkloadKey
-from gitops_rollout.infra.ports import Repository, Trees
+from gitops_rollout.infra.ports import NewCommit, RefUpdate, Repository, Trees
+from gitops_rollout.output.commit_message import SOURCE_TRAILER
 from gitops_rollout.output.gates.branches import GateOwner, gates_of_output
-from gitops_rollout.output.listing import read_output
+from gitops_rollout.output.listing import Output, read_output
 from gitops_rollout.output.render.object_files import is_numbered
 from gitops_rollout.planner.state.rollout_file import NAME
 from gitops_rollout.reconcile.snapshot import Snapshot
 from gitops_rollout.workloads.validation.names import workload_stem
 
 _BRANCHES_AND_TAGS = ("refs/heads/*", "refs/tags/*")
+_MARKER_DATE = 1_700_000_000
+"""A fixed date, so that two processes push the same commit."""
+
+
+def marker_refs(output: OutputSettings) -> tuple[str, str]:
+    """Return the names of an output's marker: a hidden ref, and a branch for servers that refuse that."""
+    name = f"gitops-rollout/published/{hashlib.sha256(output.branch_and_root.encode()).hexdigest()[:12]}"
+    return f"refs/{name}", f"refs/heads/{name}"
+
+
+def mark_as_published(repository: Repository, output: OutputSettings) -> tuple[Problem, ...]:
+    """Push the marker, or return a warning. It follows the output, so a crash cannot leave it alone."""
+    message = (
+        f"Mark {output.branch_and_root} as published\n\n"
+        "While this ref exists, gitops-rollout does not take a lost output for a first installation.\n"
+    )
+    commit = repository.write(NewCommit((), {}, message, _MARKER_DATE))
+    refusals = []
+    for ref in marker_refs(output):
+        try:
+            repository.push([RefUpdate(ref, None, commit)])
+        except (BranchProtected, CredentialsRefused, PushRejected, RemoteUnavailable) as error:
+            refusals.append(error)
+        else:
+            return ()
+    warning = (
+        "if the output branch and the cache are lost, the source will be published without a gate, because "
+        f"{' and '.join(marker_refs(output))} could not be pushed: {refusals[-1]}"
+    )
+    return (Problem(code="OUTPUT_UNMARKED", message=warning),)
+
+
+def refuse_if_marked(snapshot: Snapshot, markers: Sequence[str]) -> None:
+    """Raise Refused if an output that has these markers is missing, or has lost its history."""
+    if markers and snapshot.is_new_output and not _has_history(snapshot.output):
+        branch = snapshot.desired_state.pipeline.output.branch
+        raise Refused(
+            f"the output on branch {branch} is missing, but {markers[0]} proves that it existed. Nothing is "
+            "published, and pods stay as they are. Restore the branch from a clone, or set `cluster` in the "
+            "settings to rebuild it. To start over instead, and publish the source without a gate, run: "
+            f"git push URL --delete {' '.join(markers)}"
+        )
+
+
+def _has_history(output: Output) -> bool:
+    """Return whether a pass has written below the root. Deletions can leave an intact output empty."""
+    commits = output.repository.changed_on_first_parent(output.head, output.root, 100) if output.head else ()
+    return any(SOURCE_TRAILER in output.repository.info(commit).message for commit in commits)
 
 
 def refuse_if_branch_lost(

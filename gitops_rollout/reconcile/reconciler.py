@@ -52,7 +52,12 @@ from gitops_rollout.reconcile.dropped_folders import without_dropped_folders
 from gitops_rollout.reconcile.environments import EarlierEnvironments
 from gitops_rollout.reconcile.guards.outage import Outage
 from gitops_rollout.reconcile.guards.stop_marks import describe_order
-from gitops_rollout.reconcile.lost_branch import refuse_if_branch_lost
+from gitops_rollout.reconcile.lost_branch import (
+    mark_as_published,
+    marker_refs,
+    refuse_if_branch_lost,
+    refuse_if_marked,
+)
 from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, withheld_files
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
@@ -189,10 +194,12 @@ class Reconciler:
         """List the refs of both remotes. An idle pass makes no other request."""
         ref = f"refs/heads/{self.pipeline.source.branch}"
         branch = f"refs/heads/{self.pipeline.output.branch}"
+        marker_names = marker_refs(self.pipeline.output)
         # Query the two servers concurrently.
         with ThreadPoolExecutor(1) as pool:
             source_query = pool.submit(self.source.refs, ref)
-            refs = self.output.refs(branch, GATE_REF_PATTERN)
+            listed = self.output.refs(branch, GATE_REF_PATTERN, *marker_names)
+            refs = {name: commit for name, commit in listed.items() if name not in marker_names}
             try:
                 source_refs = source_query.result()
             except (RemoteUnavailable, CredentialsRefused, RepositoryUnfit) as error:
@@ -201,7 +208,8 @@ class Reconciler:
             return self._without_source(
                 refs, branch, f"the source has no branch {self.pipeline.source.branch}"
             )
-        return RemoteRefs(source_refs, source_refs[ref], refs, branch)
+        markers = tuple(name for name in marker_names if name in listed)
+        return RemoteRefs(source_refs, source_refs[ref], refs, branch, markers=markers)
 
     def _fetch_source(self, remote_refs: RemoteRefs) -> RemoteRefs:
         """Fetch the source. If that fails, go on without it, so that an abort still works."""
@@ -229,6 +237,8 @@ class Reconciler:
         report_progress("fetching the source")
         remote_refs = self._fetch_source(remote_refs)
         snapshot = self.read_snapshot(remote_refs, reuse.last_snapshot)
+        if self.cluster_observer is None:
+            refuse_if_marked(snapshot, remote_refs.markers)
         for key in self.commands.keys() - snapshot.workload_kinds.keys():
             if key in snapshot.unknown_workloads:
                 raise Refused(unknown_kind_problem(snapshot.output, key.namespace, key.name).message)
@@ -283,6 +293,8 @@ class Reconciler:
         report_progress("writing commits and gates")
         reuse.record_attempt(snapshot, decisions)
         published = publisher.publish(decisions.staged, files, origin, now)
+        if self._needs_marker(remote_refs) and (published.commits or not snapshot.is_new_output):
+            warnings += mark_as_published(self.output, self.pipeline.output)
         gate_reports, changed_gates = publisher.sync_gate_branches(
             published, decisions.staged, snapshot.gate_refs
         )
@@ -313,6 +325,10 @@ class Reconciler:
             failures=tuple(self.metrics_observer.failures),
         )
         return publisher.gate_pushes.add_to(pass_report)
+
+    def _needs_marker(self, remote_refs: RemoteRefs) -> bool:
+        """With a cluster, a lost output is rebuilt. A command does not wait for a further push."""
+        return not (self.cluster_observer or self.commands or remote_refs.markers or remote_refs.source_error)
 
     def command_trailers(self, decisions: PassDecisions) -> Iterator[str]:
         """Record each command. A rollback is recorded with its target's id, however it was named."""

@@ -75,6 +75,8 @@ class RemoteRefs:
     """The full ref name of the output branch."""
     source_error: str = ""
     """Why the source cannot be read; empty if it can."""
+    markers: tuple[str, ...] = ()
+    """The refs that mark the output as published. `lost_branch` describes them."""
 
     @property
     def output_head(self) -> str | None:
