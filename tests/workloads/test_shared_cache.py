@@ -21,6 +21,10 @@ def connector(name, **settings):
     return f"--kv-transfer-config '{json.dumps(config)}'"
 
 
+def tiers(*entries):
+    return connector("OffloadingConnector", spec_name="TieringOffloadingSpec", secondary_tiers=entries)
+
+
 LMCACHE, FILES = (
     connector("LMCacheConnectorV1"),
     connector("ExampleConnector", shared_storage_path="/kv/chat"),
@@ -54,6 +58,17 @@ def workload(flags, variables=None, volume="persistentVolumeClaim"):
         ("--hicache-storage-backend file", {}, False),
         (FILES, {}, True),
         (connector("OffloadingConnector", shared_storage_path="/unmounted"), {}, False),
+        (connector("OffloadingConnector", cpu_bytes_to_use=10**9), {}, False),
+        (tiers({"type": "fs", "root_dir": "/unmounted"}), {}, False),
+        (tiers({"type": "fs", "root_dir": "/kv"}), {}, True),
+        (tiers({"type": "fs", "root_dir": "$KV_DIR"}), {}, True),
+        (tiers({"type": "fs", "root_dir": "/unmounted"}, {"type": "obj"}), {}, True),
+        (tiers({"type": "p2p", "port": 7777}), {}, True),
+        (tiers({"type": "Own", "module_path": "own.tier"}), {}, True),
+        (connector("OffloadingConnector", spec_name="FutureSpec"), {}, True),
+        (connector("DynamoConnector"), {"DYN_KVBM_CPU_CACHE_GB": "100"}, False),
+        ("--connector kvbm", {"DYN_KVBM_OBJECT_ENABLED": "1"}, True),
+        ("--connector kvbm", {"KVBM_CONFIG_PATH": "/etc/kvbm.toml"}, True),
         (connector("NixlConnector"), {}, False),
         ("--kv-transfer-config.kv_connector=NixlConnector", {}, False),
         ("--connector nixl", {}, False),

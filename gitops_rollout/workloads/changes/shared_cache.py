@@ -43,6 +43,28 @@ def _is_lmcache_in_process(line: str) -> bool:
 _LOCAL_LMCACHE_SETTING = re.compile(
     r"(?i)lmcache[._]((max_)?local_\w+|gds_path|chunk_size|log_level|use_\w+|save_\w+|track_usage)"
 )
+
+
+def _is_offloading_in_pod(line: str) -> bool:
+    """VLLM's own offloading may have further tiers. Only memory and files are known, the latter by place."""
+    specs = _read_settings(line, ("spec_name",))
+    tiers = _read_settings(line, ("type",)) if "secondary_tiers" in line else []
+    directories = _read_settings(line, _DIRECTORIES)
+    has_directory = bool(directories) and all(path.startswith("/") for path in directories)
+    stores_files = "secondary_tiers" in line or bool(set(specs) - {"CPUOffloadingSpec"})
+    is_known = all(map(_LOCAL_OFFLOADING.fullmatch, (*specs, *tiers))) and "module_path" not in line
+    is_plugin_for_files = specs == ["SharedStorageOffloadingSpec"] and not re.search(r"(?i)\bobj\b", line)
+    return (is_known or is_plugin_for_files) and (has_directory or not stores_files)
+
+
+def _is_kvbm_in_pod(line: str) -> bool:
+    """A file, or a variable that is not shown, may add object storage."""
+    return all(map(_LOCAL_KVBM_SETTING.fullmatch, re.findall(r"\b(?:DYN_)?KVBM_\w+|\benvFrom\b", line)))
+
+
+_LOCAL_OFFLOADING = re.compile("(CPU|Tiering|FS)OffloadingSpec|fs")
+_LOCAL_KVBM_SETTING = re.compile(r"DYN_KVBM_((CPU|DISK)_\w+|DISABLE_\w+|LEADER_\w+|METRICS\w*)")
+_DIRECTORIES = ("shared_storage_path", "root_dir")
 _MOONCAKE = ("MOONCAKE_MASTER", "master_server_address")
 _STORES = (
     _Store(
@@ -55,11 +77,20 @@ _STORES = (
     _Store("Mooncake store", "MooncakeStoreConnector", _MOONCAKE),
     _Store("HiCache storage", "--hicache-storage-backend (?!file)", (*_MOONCAKE, "extra_backend_tag")),
     _Store(
+        "offloading tier", "OffloadingConnector|backend[ =]native", ("bucket",), (), _is_offloading_in_pod
+    ),
+    _Store(
+        "KVBM storage",
+        "DynamoConnector|connector kvbm|KVBM_",
+        ("DYN_KVBM_OBJECT_BUCKET",),
+        (),
+        _is_kvbm_in_pod,
+    ),
+    _Store(
         "KV cache directory",
         "--kv-transfer-config|--hicache-storage-backend file|DYN_KVBM_",
         directories=(
-            "shared_storage_path",
-            "root_dir",
+            *_DIRECTORIES,
             "SGLANG_HICACHE_FILE_BACKEND_STORAGE_DIR",
             "DYN_KVBM_DISK_CACHE_DIR",
         ),
