@@ -4,6 +4,7 @@ Each can be repeated, and the first two are left out once the forge and the clus
 run continues where an earlier one has stopped, without a record of its own.
 """
 
+import copy
 import hashlib
 import json
 import os
@@ -16,6 +17,7 @@ from functools import cached_property, partial
 
 from gitops_rollout.api.errors import Refused, RolloutError
 from gitops_rollout.api.policy.policy import GateMode
+from gitops_rollout.api.settings.credentials import GitHubApp, Secret
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.exit_codes import ExitCode
 from gitops_rollout.cli.fallback_cache import open_for_reading
@@ -33,6 +35,9 @@ from gitops_rollout.setup.install.folder import InstallFolder, describe_site, ru
 from gitops_rollout.workloads.registry import workload_ref
 
 _SERVICE = (f"--namespace={NAMESPACE}", "deployment/gitops-rollout")
+_ADMIN_TOKEN = "ADMIN_TOKEN"  # noqa: S105
+_SERVICE_ACCOUNT = "gitops-rollout"
+"""The account that the manual has users create for the service."""
 _POLL_SECONDS = 5
 _SCRAPE_SECONDS = 180
 """Prometheus may take this long to follow a new PodMonitor."""
@@ -47,6 +52,23 @@ class Step:
     title: str
     run: Callable[[], str]
     """Returns the lines to show. Raises RolloutError."""
+
+
+def find_personal_account(selected: SelectedPipeline) -> str:
+    """Return the login of the service's token if it is the installing administrator's own; else ""."""
+    forge = selected.pipeline.forge
+    if forge is None or isinstance(forge.token, GitHubApp) or not os.environ.get(_ADMIN_TOKEN):
+        return ""
+    logins = set()
+    for settings in (forge, copy.replace(forge, token=Secret(env=_ADMIN_TOKEN))):
+        try:
+            with closing(
+                connect_forge(settings, selected.pipeline.output.branch, selected.settings.timeout)
+            ) as client:
+                logins.add(client.own_login())
+        except RolloutError:
+            return ""
+    return logins.pop() if len(logins) == 1 and _SERVICE_ACCOUNT not in logins else ""
 
 
 @dataclass(frozen=True)
@@ -117,10 +139,14 @@ class Installer:
     def _protect(self) -> str:
         states = (state for hand_over in self.hand_overs for state in hand_over.states)
         modes = {step.gate for state in states for step in state.accepted.parsed_policy.steps}
-        approvals = os.environ.get("APPROVALS") or ("0" if modes == {GateMode.AUTOMATIC} else "1")
+        owners = {find_personal_account(selected) for selected in self.pipelines if selected.pipeline.forge}
+        # The owner of a personal token is the author of every gate, and could not review any.
+        owner = owners.pop() if len(owners) == 1 else ""
+        defaults = {"APPROVALS": "0" if owner or modes == {GateMode.AUTOMATIC} else "1", "ACCOUNT": owner}
+        variables = {name: os.environ.get(name) or value for name, value in defaults.items()}
         scripts = self.folder.plan.protection_scripts
         try:
-            return "\n".join(self.folder.run_script(name, {"APPROVALS": approvals}) for name in scripts)
+            return "\n".join(self.folder.run_script(name, variables) for name in scripts)
         except Refused as error:
             error.add_note("if your forge cannot protect the branch, add --no-protect")
             raise
