@@ -62,6 +62,7 @@ from gitops_rollout.reconcile.lost_state import OUTPUT_HELD, hold_new_output, wi
 from gitops_rollout.reconcile.objects.attached_policies import PolicyExtender, with_policy_folders
 from gitops_rollout.reconcile.objects.autoscalers import AutoscalerRewriter
 from gitops_rollout.reconcile.objects.former_products import keep_former_products
+from gitops_rollout.reconcile.objects.frozen_servers import hold_frozen_servers
 from gitops_rollout.reconcile.objects.new_kinds import protect_new_workloads
 from gitops_rollout.reconcile.objects.open_variables import VariableGuard
 from gitops_rollout.reconcile.objects.passthrough import (
@@ -581,6 +582,7 @@ class Reconciler:
         passthrough, former_products = keep_former_products(snapshot, passthrough, decisions.needs)
         variables = VariableGuard(snapshot)
         passthrough = variables.hold(passthrough)
+        passthrough, frozen = hold_frozen_servers(passthrough, snapshot.source.policies.freezes, now)
         workloads_changed = any(staged.has_changes for staged in decisions.staged)
         outcome = PassOutcome(
             workload_folders,
@@ -604,12 +606,13 @@ class Reconciler:
         rewritten = services.rewrite_desired(autoscalers.rewrite_desired(passthrough))
         rewritten = keep_running_templates(rewritten, snapshot.output)
         files, warnings = passthrough_files(rewritten, snapshot.output, outcome, complete)
-        decisions.awaits_sync = mover.awaits_sync or variables.awaits_sync
+        decisions.awaits_sync = mover.awaits_sync or variables.awaits_sync or bool(frozen)
         warnings = (
             *warnings,
             *former_products,
             *mover.warnings,
             *variables.warnings,
+            *frozen,
             *user_routes.warnings,
             *policies.warnings,
             *duplicates.values(),

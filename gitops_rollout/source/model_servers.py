@@ -114,7 +114,7 @@ def find_server(key: ObjectKey, value: Object) -> Server | None:
         if engine or key.kind in _SERVING_KINDS.get(key.group, ()):
             return Server(workload, f"the kind {key.kind} cannot be rolled out in steps yet")
         return None
-    if engine and parse_flag(text(at(value, "metadata", "annotations", UNGATED_ANNOTATION))):
+    if engine and is_ungated_on_purpose(value):
         return Server(workload, f"it has the annotation {UNGATED_ANNOTATION}")
     if engine:
         return Server(workload, _describe_partner(value, containers))
@@ -126,6 +126,14 @@ def find_server(key: ObjectKey, value: Object) -> Server | None:
                 "does, write a RevisionRollout for it",
             )
     return None
+
+
+def runs_known_engine(deployment: Object) -> bool:
+    return any(map(_name_started_engine, _list_containers(deployment.get("spec"))))
+
+
+def is_ungated_on_purpose(deployment: Object) -> bool:
+    return bool(parse_flag(text(at(deployment, "metadata", "annotations", UNGATED_ANNOTATION))))
 
 
 def runs_model(key: ObjectKey, value: Object) -> bool:
@@ -183,8 +191,9 @@ def warn_of_ungated(key: ObjectKey, value: Object) -> Iterator[Problem]:
     """Yield a warning for a server that could have a RevisionRollout. One that names it drops the warning."""
     if (key.group, key.kind) == _OPTED_IN and (server := find_server(key, value)) and not server.obstacle:
         message = (
-            f"no RevisionRollout names the model server {key.name}, so its changes are published without a "
-            f'gate. Run `gitops-rollout init`, or annotate it with {UNGATED_ANNOTATION}: "true"'
+            f"the model server {key.name} has no canary, so its changes are published without a gate. Add a "
+            f"RevisionRollout with only `spec: {{workload: Deployment/{key.name}}}`, or annotate it with "
+            f'{UNGATED_ANNOTATION}: "true"'
         )
         yield Problem(code="UNGATED_SERVER", message=message)
 

@@ -17,6 +17,7 @@ clone and push nothing.
   HelmRelease or Application whose chart the pipeline renders.
 - Becoming a workload and back: `new_kinds` moves an object into a workload's folder, and `opted_out` out of
   it. `running_templates` then avoids a restart. `unknown_kinds` leaves another build's workloads alone.
+- Freezes: `frozen_servers` holds the new pods of a model server without a policy.
 - Flux's variables: `open_variables` withholds an object from a sync that would not substitute them.
 - Indexes: `written_references` has the objects' references, and `published_senders` the senders of requests.
 - Warnings only: `ungated_config` and `renames`.
