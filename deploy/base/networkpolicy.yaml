@@ -1,4 +1,4 @@
-# Blocks all ingress; probes and port-forward still work. Allows egress for DNS, HTTPS, SSH and Prometheus.
+# Blocks all ingress; probes and port-forward still work. Allows egress for DNS, HTTPS, SSH and to pods.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -16,8 +16,15 @@ spec:
   - ports:
     - {protocol: TCP, port: 443}
     - {protocol: TCP, port: 22}
-  # Prometheus in this cluster, for checks. This is the port of its pods, not of its Service.
+  # Prometheus, also in kube-system. This is the port of its pods, not of its Service.
   - to:
     - namespaceSelector: {}
     ports:
     - {protocol: TCP, port: 9090}
+  # Prometheus and the probed model servers, on whichever port they use.
+  - to:
+    - namespaceSelector:
+        matchExpressions:
+        - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system]}
+    ports:
+    - {protocol: TCP}

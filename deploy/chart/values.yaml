@@ -25,7 +25,7 @@ rbac:
 
 networkPolicy:
   enabled: true
-  # The namespaces whose pods the probe may call. Empty means all but kube-system.
+  # The namespaces whose pods the probe and the metric checks may call on any port. Empty means all but kube-system.
   probeNamespaces: []
   # Rules in addition to those, DNS, HTTPS, SSH, the API server, and port 9090 of pods.
   extraEgress: []

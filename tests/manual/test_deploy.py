@@ -71,8 +71,8 @@ def test_the_installed_service_has_its_image_credentials_and_permissions(guide, 
         (container,) = pod["containers"]
         assert docker.read_text().splitlines() == [f"build -t {IMAGE} .", f"push {IMAGE}"]
         assert container["image"] == IMAGE
-        in_cluster = get(guide, f"networkpolicy -n {OURS} {OURS}")["spec"]["egress"][2]
-        assert [port["port"] for port in in_cluster["ports"]] == [9090, 10902]
+        anywhere = get(guide, f"networkpolicy -n {OURS} {OURS}")["spec"]["egress"][1]
+        assert 10902 in [port["port"] for port in anywhere["ports"]]
 
         variables = emulate_pod(guide, server, tmp_path / "pod")
         guide.replace(f"kubectl -n {OURS} exec deploy/{OURS} --", env_command(variables))

@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shutil
 import subprocess
 
 import pytest
@@ -44,8 +43,6 @@ def comparable(objects):
     # kustomize leaves the selector empty, but the chart may share its namespace with other pods.
     policy = found["NetworkPolicy", NAME]["spec"]
     policy.pop("podSelector")
-    # `init` writes that rule into an overlay, for the ports that it finds.
-    policy["egress"] = [rule for rule in policy["egress"] if rule.get("ports") != ANY_PORT]
     return found
 
 
@@ -134,18 +131,3 @@ def test_bad_values_are_refused(values, words):
 def test_the_user_id_can_be_left_to_the_cluster():
     pod = render(settings=settings_of("observe"), assignedUser=True)["Deployment", NAME]["spec"]["template"]
     assert pod["spec"]["securityContext"].keys() == {"runAsNonRoot", "seccompProfile"}
-
-
-def test_installation_says_how_to_unblock_the_probe(tmp_path):
-    chart = shutil.copytree(ROOT / "deploy/chart", tmp_path / "chart")
-    # `helm template` leaves the notes out.
-    notes = 'notes: |{{ include (print .Template.BasePath "/NOTES.txt") . | nindent 2 }}'
-    (chart / "templates/notes.yaml").write_text(notes)
-
-    def install(*options):
-        command = [program("helm"), "template", NAME, chart, "-f", "-", *options]
-        values = json.dumps({"image": IMAGE, "settings": settings_of("observe")})
-        return subprocess.run(command, input=values, capture_output=True, text=True, check=True).stdout
-
-    fixed = install(*re.search(r"(--set-json) '(.*)'", install()).groups())
-    assert ("port: 8000" in fixed, "blocks the probe" in fixed) == (True, False)

@@ -98,9 +98,15 @@ def test_the_image_is_this_version(service: dict[str, Any]) -> None:
     assert container["image"].endswith(f"/gitops-rollout:{__version__}")
 
 
-def test_the_pod_may_only_reach_dns_git_and_prometheus(service: dict[str, Any]) -> None:
+def test_the_pod_may_only_reach_dns_git_and_pods(service: dict[str, Any]) -> None:
     policy = service["NetworkPolicy"]["spec"]
-    ports = {(port["protocol"], port["port"]) for rule in policy["egress"] for port in rule["ports"]}
+    *listed, pods = policy["egress"]
+    outside = {"key": "kubernetes.io/metadata.name", "operator": "NotIn", "values": ["kube-system"]}
+    assert pods == {
+        "to": [{"namespaceSelector": {"matchExpressions": [outside]}}],
+        "ports": [{"protocol": "TCP"}],
+    }
+    ports = {(port["protocol"], port["port"]) for rule in listed for port in rule["ports"]}
     of_the_cluster = set() if is_git_only(service) else {("TCP", 6443)}
     dns = {(protocol, port) for protocol in ("UDP", "TCP") for port in (53, 5353)}
     assert ports == {*dns, ("TCP", 443), ("TCP", 22), ("TCP", 9090)} | of_the_cluster

@@ -24,8 +24,7 @@ spec:
     - namespaceSelector: {}
     ports:
     - {protocol: TCP, port: 9090}
-  {{- if (include "gitops-rollout.access" . | fromYaml).observe }}
-  # The probe calls model servers on whichever port they use.
+  # Prometheus and the probed model servers, on whichever port they use.
   - to:
     - namespaceSelector:
         matchExpressions:
@@ -36,7 +35,6 @@ spec:
         {{- end }}
     ports:
     - {protocol: TCP}
-  {{- end }}
   {{- with .Values.networkPolicy.extraEgress }}{{ toYaml . | nindent 2 }}{{ end }}
   {{- with .Values.networkPolicy.ingress }}
   ingress: {{ toJson . }}

@@ -232,7 +232,6 @@ def _render_site(  # noqa: PLR0913
             pipelines,
             image,
             site.facts,
-            probed,
             applied=applied,
             delegated=delegated,
             reads_sync=reads_sync,

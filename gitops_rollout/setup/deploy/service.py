@@ -1,7 +1,7 @@
 """Write the kustomize overlay of the service: image, settings, permissions, open ports and scraping."""
 
 import posixpath
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 
 from gitops_rollout.api.documents.emit import emit
@@ -36,7 +36,6 @@ def render_service(  # noqa: PLR0913
     pipelines: Sequence[Pipeline],
     image: str,
     cluster: ClusterFacts,
-    probed: Collection[tuple[str, int]] = (),
     *,
     applied: Sequence[str] = (),
     delegated: Sequence[Object] = (),
@@ -44,7 +43,7 @@ def render_service(  # noqa: PLR0913
 ) -> dict[str, str]:
     """Return the files of the folder `service`.
 
-    `pipelines` are those of the service's own cluster, and `probed` the namespaces and ports of its probes.
+    `pipelines` are those of the service's own cluster.
     `applied` are the resources to add to its role for pass-through objects, and `delegated` further rules.
     `reads_sync` says that the cluster runs the sync tool of other clusters.
     """
@@ -62,7 +61,6 @@ def render_service(  # noqa: PLR0913
         {"op": "add", "path": "/spec/egress/1/ports/-", "value": {"protocol": "TCP", "port": port}}
         for port in ports
     ]
-    opened += [{"op": "add", "path": "/spec/egress/-", "value": rule} for rule in _probe_rules(probed)]
     patches = [_patch("NetworkPolicy", opened)] if opened else []
     generator: Object = {"name": NAMESPACE, "behavior": "replace", "files": ["gitops-rollout.yaml"]}
     if pod.is_derived:  # create-secrets.sh makes the ConfigMap
@@ -261,15 +259,6 @@ def _server_ports(settings: Object, cluster: ClusterFacts) -> Iterator[Json]:
         service = services.get((url.hostname or "").partition(".svc")[0])
         ports = (mapping(entry) for entry in sequence(at(service, "spec", "ports")))
         yield next((entry.get("targetPort", port) for entry in ports if entry.get("port") == port), port)
-
-
-def _probe_rules(probed: Collection[tuple[str, int]]) -> Iterator[Object]:
-    for namespace in sorted({namespace for namespace, _ in probed}):
-        ports = sorted(port for other, port in probed if other == namespace)
-        yield {
-            "to": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}],
-            "ports": [{"protocol": "TCP", "port": port} for port in ports],
-        }
 
 
 def _patch(kind: str, operations: list[Json], **target: str) -> Object:
