@@ -10,7 +10,6 @@ pipelines:
     url: https://git.example.com/serving/rollouts.git
     branch: main
     root: rollouts
-  configMaps: Versioned
   credentials:
     source:
       usernameFile: /run/secrets/gitops-rollout/username

@@ -1,6 +1,5 @@
 pipelines:
 - source: {url: "https://git.example.com/serving/specs.git"}
   output: {url: "https://git.example.com/serving/rollouts.git"}
-  configMaps: Versioned
   cluster: {inCluster: true}
   metrics: {url: "http://prometheus.monitoring:9090"}

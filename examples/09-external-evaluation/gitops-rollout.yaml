@@ -2,5 +2,4 @@ pipelines:
 - source: {url: "https://git.example.com/serving/specs.git"}
   output: {url: "https://git.example.com/serving/rollouts.git"}
   kthena: v1.1
-  configMaps: Versioned
   cluster: {inCluster: true}

@@ -1,4 +1,3 @@
 pipelines:
 - source: {url: "https://git.example.com/serving/specs.git"}
   output: {url: "https://git.example.com/serving/rollouts.git"}
-  configMaps: Versioned

@@ -2,4 +2,3 @@ pipelines:
 - source: {url: "https://git.example.com/serving/specs.git"}
   output: {url: "https://git.example.com/serving/rollouts.git"}
   kthena: v1.1
-  configMaps: Versioned

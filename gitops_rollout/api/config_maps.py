@@ -1,6 +1,6 @@
 """The value types of versioned ConfigMaps.
 
-With `configMaps: Versioned`, a revision includes the content of the ConfigMaps that its pods use. That
+By default, a revision includes the content of the ConfigMaps that its pods use. That
 content is published as a *copy*, whose name ends in a hash of it. The *plain name* is the ConfigMap's own
 name in the source.
 """

@@ -188,7 +188,7 @@ ConfigMapsOption = Annotated[
         metavar="MODE",
         parser=enum_parser(sorted(ConfigMapMode)),
         help="Versioned: a change to a ConfigMap is a new revision. Unversioned: it is not (default: the "
-        "pipeline's configMaps setting)",
+        "pipeline's configMaps setting, or else Versioned)",
         rich_help_panel=SPECS_PANEL,
     ),
 ]

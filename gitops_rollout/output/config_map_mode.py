@@ -1,8 +1,8 @@
-"""Record `configMaps: Versioned` on the output branch, for commands that run without the settings file.
+"""Record the setting `configMaps` on the output branch, for commands that run without the settings file.
 
-Every command is a whole pass. If `abort --source … --output …` assumed the default, it would publish a
-changed ConfigMap to the pods that it is meant to protect. The setting is a commit trailer, so that turning it
-on changes no file and voids no gate.
+Every command is a whole pass. If `abort --source … --output …` assumed another mode, it would treat a
+changed ConfigMap unlike the service. The setting is a commit trailer, so that changing it changes no file and
+voids no gate. Earlier releases wrote no trailer for their default, so a commit without one means today's.
 """
 
 import copy
@@ -11,14 +11,14 @@ from gitops_rollout.api.settings.settings import ConfigMapMode, Pipeline
 from gitops_rollout.output.commit_message import SOURCE_TRAILER
 from gitops_rollout.output.listing import Output
 
-_TRAILER = f"Config-Maps: {ConfigMapMode.VERSIONED}"
+_TRAILER = "Config-Maps: "
 _MAX_COMMITS = 1000
 """How many merged gates and manual edits may follow the last commit of a pass."""
 
 
 def mode_trailers(pipeline: Pipeline) -> tuple[str, ...]:
     """Return the trailers that record the setting in the commits of a pass."""
-    return (_TRAILER,) if pipeline.versions_config_maps else ()
+    return (f"{_TRAILER}{pipeline.config_maps}",)
 
 
 def with_recorded_mode(pipeline: Pipeline, output: Output) -> Pipeline:
@@ -28,7 +28,6 @@ def with_recorded_mode(pipeline: Pipeline, output: Output) -> Pipeline:
     for commit in output.repository.changed_on_first_parent(output.head, output.root, _MAX_COMMITS):
         lines = output.repository.info(commit).message.splitlines()
         if any(line.startswith(SOURCE_TRAILER) for line in lines):
-            return (
-                copy.replace(pipeline, config_maps=ConfigMapMode.VERSIONED) if _TRAILER in lines else pipeline
-            )
+            modes = (mode for mode in ConfigMapMode if f"{_TRAILER}{mode}" in lines)
+            return copy.replace(pipeline, config_maps=next(modes, pipeline.config_maps))
     return pipeline

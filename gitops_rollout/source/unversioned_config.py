@@ -1,4 +1,4 @@
-"""Warn that a workload's ConfigMaps are not part of its revisions without `configMaps: Versioned`."""
+"""Warn that a workload's ConfigMaps are not part of its revisions under `configMaps: Unversioned`."""
 
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -40,6 +40,6 @@ def warn_of_config_maps(
         return ()
     message = (
         f"ConfigMap {first_few(names)} is not part of the revision: a change to it reaches all pods without "
-        "a gate, and abort and rollback do not restore it. Set `configMaps: Versioned` in the pipeline"
+        "a gate, and abort and rollback do not restore it. Remove `configMaps: Unversioned`"
     )
     return (Problem(code=CONFIG_UNVERSIONED, message=message),)

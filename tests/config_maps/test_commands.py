@@ -45,18 +45,18 @@ def simulate(folder, content, *options):
 
 
 def test_simulate_rolls_out_a_changed_config_map(tmp_path):
-    result = simulate(tmp_path, "two", "--config-maps", "Versioned")
+    result = simulate(tmp_path, "two")
     assert (result.code, result.err) == (0, "")
     _, changed = result.json["revisions"]
     assert any(row["replicas"].get(changed, {}).get("ready") for row in result.json["timeline"])
 
 
 def test_simulate_says_that_it_leaves_config_maps_out(tmp_path):
-    result = simulate(tmp_path, "two")
+    result = simulate(tmp_path, "two", "--config-maps", "Unversioned")
     assert (result.code, len(result.json["revisions"])) == (0, 1)
-    assert "--config-maps Versioned" in result.err
+    assert "leave out --config-maps" in result.err
 
 
 def test_simulate_refuses_an_invalid_config_map(tmp_path):
-    result = simulate(tmp_path, 2, "--config-maps", "Versioned")
+    result = simulate(tmp_path, 2)
     assert (result.code, "CONFIG_INVALID" in result.err) == (3, True)

@@ -62,7 +62,7 @@ def test_without_the_setting_a_change_is_published_at_once_and_the_warning_names
     running.turn(on=False)
     (warning,) = running.push(engine=config_map("two")).warnings
     assert (running.gates(), running.reads(), running.copies()) == ([], {"plain two"}, [])
-    assert "configMaps: Versioned" in warning.message
+    assert "configMaps: Unversioned" in warning.message
 
 
 def test_opted_out_config_map_changes_at_once(running):

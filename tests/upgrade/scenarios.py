@@ -145,6 +145,8 @@ def on_kthena_router(model, policy, replicas):
 
 SCENARIOS = {
     "groups": Scenario("14-in-place", {"policy.yaml": PRESETS}, V1_1),
+    "config": Scenario("10-engine-config"),
+    "config-ignored": Scenario("10-engine-config", settings={"others": "Ignore"}),
     "groups-default": Scenario("14-in-place"),
     "roles": Scenario("02-role-by-role", settings=V1_1),
     "roles-default": Scenario("02-role-by-role"),

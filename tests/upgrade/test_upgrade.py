@@ -204,3 +204,25 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
     else:  # the recording ends at the first drain
         running = pod_templates(published_specs(stage, snapshot.merged or snapshot.output["main"]))
         assert pod_templates(final) == {template for template in running if ".98" in template}
+
+
+@select(
+    [snapshot for snapshot in SNAPSHOTS if snapshot.scenario in ("config", "config-ignored")],
+    "update-gate-all",
+    "update-gate-complete",
+    "abort-gate-complete",
+    "abort-rest",
+)
+def test_config_maps_become_versioned_without_a_restart_or_a_new_gate(snapshot, stage):
+    gates = {gate: snapshot.output[gate] for gate in stage.gates()}
+    specs = published_specs(stage)
+    run_pass(stage)
+    assert {gate: gitrepo.head(stage.team.output, gate) for gate in stage.gates()} == gates
+    assert published_specs(stage) == specs
+
+    run_to_end(stage)
+    specs = published_specs(stage)
+    engine = gitrepo.read(stage.team.source, "main", "specs/engine.yaml")
+    gitrepo.commit_files(stage.team.source, "main", {"specs/engine.yaml": engine.replace("0.9", "0.8")})
+    run_pass(stage)
+    assert (len(stage.gates()), published_specs(stage)) == (1, specs)

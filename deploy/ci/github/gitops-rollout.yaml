@@ -2,8 +2,6 @@
 pipelines:
 - source: {url: "https://github.com/acme/specs"}
   output: {url: "https://github.com/acme/rollouts"}
-  kthena: v1.1
-  configMaps: Versioned
   credentials:
     source: {githubApp: {id: Iv23liAbCdEf, keyFile: app.pem}}
     output: {githubApp: {id: Iv23liAbCdEf, keyFile: app.pem}}

@@ -2,8 +2,6 @@
 pipelines:
 - source: {url: "https://gitlab.com/acme/serving/specs"}
   output: {url: "https://gitlab.com/acme/serving/rollouts"}
-  kthena: v1.1
-  configMaps: Versioned
   credentials:
     source: {passwordEnv: ROLLOUT_TOKEN}
     output: {passwordEnv: ROLLOUT_TOKEN}

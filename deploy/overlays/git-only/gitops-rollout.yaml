@@ -10,7 +10,6 @@ pipelines:
     url: ssh://git@git.example.com/serving/rollouts.git
     branch: main
     root: rollouts
-  configMaps: Versioned
   credentials:
     source:
       sshKeyFile: /run/secrets/gitops-rollout/ssh-key

@@ -10,7 +10,6 @@ pipelines:
     url: https://git.example.com/platform/rollouts
     branch: main
     root: rollouts
-  configMaps: Versioned
   credentials:
     source:
       usernameFile: /run/secrets/gitops-rollout/username

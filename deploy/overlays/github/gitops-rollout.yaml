@@ -10,7 +10,6 @@ pipelines:
     url: https://github.com/acme/rollouts
     branch: main
     root: rollouts
-  configMaps: Versioned
   credentials:
     source:
       githubApp: {id: Iv23liAbCdEf, keyFile: /run/secrets/gitops-rollout/app.pem}

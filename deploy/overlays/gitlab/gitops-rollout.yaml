@@ -10,7 +10,6 @@ pipelines:
     url: https://gitlab.com/acme/serving/rollouts
     branch: main
     root: rollouts
-  configMaps: Versioned
   credentials:
     source:
       passwordFile: /run/secrets/gitops-rollout/token

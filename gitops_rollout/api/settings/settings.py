@@ -172,9 +172,9 @@ class Pipeline(ValueModel):
         description="Whether to Publish (the default) or Ignore the objects that are not workloads.",
     )
     config_maps: Choice[ConfigMapMode] = Field(
-        default=ConfigMapMode.UNVERSIONED,
-        description="Versioned: ConfigMaps that pods use roll out as part of the revision. Unversioned by "
-        "default.",
+        default=ConfigMapMode.VERSIONED,
+        description="Versioned (the default): ConfigMaps that pods use roll out as part of the revision. "
+        "Unversioned: they change at once.",
     )
     secrets: bool = Field(default=False, description="Publish plain Secrets too; false by default.")
     kthena: KthenaName = Field(

@@ -14,7 +14,7 @@ from gitops_rollout.api.errors import BadSettings
 from gitops_rollout.api.json_values import Object, mapping, sequence
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
-from gitops_rollout.api.settings.settings import ConfigMapMode, Settings
+from gitops_rollout.api.settings.settings import Settings
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.cli.init import options, printing
 from gitops_rollout.cli.options import (
@@ -175,7 +175,6 @@ def init(
             "root": "rollouts",
             **authority,
         },
-        "configMaps": ConfigMapMode.VERSIONED.value,
         **{name: value for name, value in optional.items() if value is not None},
     }
     gateway_choice = options.parse_gateway(gateway, gateway_implementation, hostname)

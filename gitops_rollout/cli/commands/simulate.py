@@ -190,7 +190,7 @@ def _read_input(args: SimulateOptions) -> SimulatedSource:
         dynamo=dynamo,
         extra_crd_fields=fields,
         limits=limits,
-        versions_config_maps=args.config_maps is ConfigMapMode.VERSIONED,
+        versions_config_maps=args.config_maps is not ConfigMapMode.UNVERSIONED,
         upstream=UpstreamSettings(
             parse_relax_option(args.relax_rule),
             read_crd_option(args.crd),

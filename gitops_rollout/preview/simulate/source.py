@@ -247,7 +247,7 @@ class SimulatedSource:
 
 def _warn_of_unsimulated_config(source: Source, key: WorkloadKey) -> tuple[Problem, ...]:
     return tuple(
-        replace(warning, message=f"{warning.message}, and simulate it with --config-maps Versioned")
+        replace(warning, message=f"{warning.message}, and leave out --config-maps")
         for warning in warn_of_unversioned_config(source, key.namespace, source.specs[key].text)
     )
 

@@ -63,9 +63,7 @@ def ungated_config_warning(
 ) -> Problem:
     """Build the UNGATED_CONFIG warning for an object that these workloads reference."""
     shown = first_few(workload_names)
-    setting = (
-        "set `configMaps: Versioned` in the pipeline, or " if kind == "ConfigMap" and can_version else ""
-    )
+    setting = "remove `configMaps: Unversioned`, or " if kind == "ConfigMap" and can_version else ""
     message = (
         f"{kind} {name} changes at once, without a gate, and pods of {shown} use it. To roll it out in "
         f"steps, {setting}rename it and use the new name in the spec"

@@ -80,7 +80,7 @@ rules:
 - apiGroups: [gateway.networking.k8s.io, networking.k8s.io, networking.istio.io, monitoring.coreos.com]
   resources: [grpcroutes, ingresses, virtualservices, servicemonitors]
   verbs: [list]
-# With `configMaps: Versioned`, adoption compares a running workload's ConfigMaps with the source's.
+# Adoption compares a running workload's ConfigMaps with the source's.
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get]

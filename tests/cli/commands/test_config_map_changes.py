@@ -1,4 +1,4 @@
-"""Test what users see of a changed ConfigMap, with and without `configMaps: Versioned`."""
+"""Test what users see of a changed ConfigMap, by default and with `configMaps: Unversioned`."""
 
 import pytest
 import yaml
@@ -8,7 +8,7 @@ from tests.cli.shell import run
 from tests.cli.support.config_maps import CHAT, engine, reader
 from tests.reconcile.support.specs import policy, serving
 
-SETTING = "`configMaps: Versioned`"
+SETTING = "`configMaps: Unversioned`"
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def gate_text(team):
 
 
 def test_shared_config_map_restarts_each_of_its_workloads(sides):
-    compare = ("diff", *sides(engine("bf16"), engine("fp8")), "--config-maps", "Versioned", "--exit-code")
+    compare = ("diff", *sides(engine("bf16"), engine("fp8")), "--exit-code")
     result = run(*compare, "-o", "json")
     chat, other, talk = result.json["workloads"]
     assert (result.code, other["verdict"], chat["warnings"][0]["code"]) == (4, "NO_CHANGE", "STEPS_NOT_KEPT")
@@ -49,25 +49,24 @@ def test_shared_config_map_restarts_each_of_its_workloads(sides):
 def test_config_map_that_opts_out_restarts_nothing_and_gets_no_warning(sides):
     live = "{gitops-rollout.io/versioned: 'false'}"
     old, new = sides(engine("bf16", live), engine("fp8", live))
-    result = run("diff", old, new, "--config-maps", "Versioned", "--exit-code")
+    result = run("diff", old, new, "--exit-code")
     assert (result.code, "ConfigMap/engine -n serving: CHANGED\n" in result.out) == (0, True)
     assert "CONFIG_UNVERSIONED" not in run("validate", new).err
 
 
 def test_validate_names_the_setting_or_checks_the_content(sides):
     valid, invalid = sides(engine("bf16"), engine("bf16") + "  port: 8000\n")
-    warnings = run("validate", valid, "-o", "json").json["warnings"]
+    warnings = run("validate", valid, "--config-maps", "Unversioned", "-o", "json").json["warnings"]
     assert [warning["message"][:7] for warning in warnings if SETTING in warning["message"]] == [
         "ms/chat",
         "ms/talk",
     ]
-    assert SETTING not in run("validate", valid, "--config-maps", "Versioned").err
-    refused = run("validate", invalid, "--config-maps", "Versioned")
+    assert SETTING not in run("validate", valid).err
+    refused = run("validate", invalid)
     assert (refused.code, "data.port" in refused.err) == (3, True)
 
 
 def test_gate_status_and_history_describe_a_config_change(team):
-    team.configure("configMaps: Versioned")
     team.commit({"policy.yaml": policy(), "chat.yaml": reader(), "engine.yaml": engine("bf16")})
     team.settle()
     team.commit({"engine.yaml": engine("fp8")})
@@ -87,7 +86,8 @@ def test_gate_status_and_history_describe_a_config_change(team):
 
 
 @pytest.mark.slow
-def test_gate_and_abort_name_the_setting_where_it_is_missing(team):
+def test_gate_and_abort_name_the_setting_that_turns_versioning_off(team):
+    team.configure("configMaps: Unversioned")
     team.commit({"policy.yaml": policy(), "chat.yaml": reader(), "engine.yaml": engine("bf16")})
     assert SETTING not in team("once").err
     team.commit({"chat.yaml": reader(image="engine:2")})
@@ -98,6 +98,15 @@ def test_gate_and_abort_name_the_setting_where_it_is_missing(team):
     assert (aborted.code, aborted.err.count(SETTING)) == (0, 1)
 
 
-def test_init_versions_config_maps(tmp_path):
+def test_a_command_without_settings_follows_a_pipeline_that_versions_nothing(team):
+    team.configure("configMaps: Unversioned")
+    team.commit({"policy.yaml": policy(), "chat.yaml": reader(), "engine.yaml": engine("bf16")})
+    team.settle()
+    team.settings.unlink()
+    team.commit({"engine.yaml": engine("fp8")})
+    assert ("UNGATED_CONFIG" in team("once").err, team.gates()) == (True, [])
+
+
+def test_init_leaves_the_default_out(tmp_path):
     result = run("init", tmp_path / "s", tmp_path / "o", "-c", tmp_path / "settings.yaml", "-o", "json")
-    assert result.json["settings"]["pipelines"][0]["configMaps"] == "Versioned"
+    assert "configMaps" not in result.json["settings"]["pipelines"][0]

@@ -14,8 +14,8 @@ ConfigMap's live content, and a gate proposes the source's. If the ConfigMap can
 content is assumed (`ADOPTED_UNSEEN`).
 
 When a ConfigMap opts out, a candidate that differs from stable only by its copy is aborted. Opting in again
-restarts nothing. Turning versioning on keeps open gates, except under `others: Ignore`, where they are
-rebuilt.
+restarts nothing. Turning versioning on keeps open gates. Under `others: Ignore`, or while the removal of a
+key is deferred, it would pin at once. So it waits until no gate is due, or the source has a new revision.
 """
 
 from collections.abc import Iterator
@@ -35,6 +35,7 @@ from gitops_rollout.api.json_values import Json, Object
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.api.workload import Spec, WorkloadKey
+from gitops_rollout.planner.phases import due_gate
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.inputs import ConfigMapInputs, LiveWorkload, PlanInput, Presence
 from gitops_rollout.workloads.changes.references import (
@@ -53,6 +54,8 @@ def bind_to_history[Inputs: PlanInput](inputs: Inputs, builder: PlanBuilder) -> 
     """Update the pins, and point the source's spec at the ConfigMap versions that it stands for."""
     config_maps, spec = inputs.desired.config_maps, inputs.desired.spec
     if config_maps is None or not (config_maps.versioned or _recorded_names(builder.history)):
+        return inputs, builder
+    if _would_void_gate(inputs, builder, config_maps):
         return inputs, builder
     find = partial(_find_in_effect, inputs.key, config_maps, builder)
     if not builder.history.damaged:
@@ -74,6 +77,24 @@ def bind_to_history[Inputs: PlanInput](inputs: Inputs, builder: PlanBuilder) -> 
     )
     builder = replace(builder, notes=(*builder.notes, *notes))
     return replace(inputs, desired=replace(inputs.desired, spec=spec)), builder
+
+
+def _would_void_gate(inputs: PlanInput, builder: PlanBuilder, config_maps: ConfigMapInputs) -> bool:
+    """Return whether the first pins would rebuild the gate of a rollout that began without versioning."""
+    state, history, kind = builder.state, builder.history, inputs.kind
+    deferred = (config_maps.find(kept.name) for kept in state.kept if kept.kind == "ConfigMap")
+    pins_at_once = config_maps.find_published is None or any(
+        found.status is ConfigMapStatus.VERSIONED for found in deferred
+    )
+    if not pins_at_once or history.damaged or _recorded_names(history):
+        return False
+    if not any(plain_config_maps(inputs.key, revision) for revision in history):
+        return False
+    if (spec := inputs.desired.spec) is not None:
+        form = kind.canonical(spec.text)
+        if not any(forms_equal(form, kind.canonical(revision.text)) for revision in history):
+            return False
+    return state.candidate is not None or due_gate.next_gate_due(kind, history, state) is not None
 
 
 def _recorded_names(history: History) -> set[str]:
