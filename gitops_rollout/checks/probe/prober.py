@@ -24,7 +24,7 @@ from gitops_rollout.api.settings.integrations import ProbeKey, ProbeTls
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.checks.probe.circumstances import Circumstances
 from gitops_rollout.checks.probe.logprobs_risk import find_logprobs_risk
-from gitops_rollout.checks.probe.targets import NoTarget, Target, TargetFinder
+from gitops_rollout.checks.probe.targets import NoTarget, SharedFrontend, Target, TargetFinder
 from gitops_rollout.checks.probe.tls import Tls, load_tls
 from gitops_rollout.infra.net.pod_proxy import PodProxy
 from gitops_rollout.infra.net.secrets import SecretReader
@@ -32,6 +32,7 @@ from gitops_rollout.planner.phases.due_gate import next_gate_due
 from gitops_rollout.planner.state.clocks import step_started
 from gitops_rollout.planner.state.external_checks import due_probes, undecided_result
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding
+from gitops_rollout.planner.state.gate import everything_approved
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
@@ -150,9 +151,11 @@ class Prober:
                 if state.candidate is None and finder.find(state.stable) is None:
                     results.pop(name, None)
                     recorded.append(_earlier_answers(state, name, probe))  # the candidate may be the repair
-                elif not is_answered and self._may_start(run, inputs, state.candidate):
+                elif not is_answered and self._may_start(run) and _has_pods_to_call(inputs, state):
                     runs[name] = self._start(name, probe, inputs, finder, keys)
             except (NoTarget, CredentialsRefused) as error:
+                if isinstance(error, SharedFrontend) and everything_approved(finder.kind, state):
+                    continue  # stable's workers are about to stop
                 results[name] = _end_long_outage(Finding(Answer.UNKNOWN, str(error)), name, inputs, state)
         unfinished = (name for name, run in runs.items() if run.is_sound and not run.finished.is_set())
         if sound := tuple(name for name in unfinished if _is_running(runs[name].target, finder)):
@@ -176,13 +179,9 @@ class Prober:
     def _all_runs(self) -> list[_Run]:
         return [run for runs in [*self._runs.values()] for run in [*runs.values()]]
 
-    def _may_start(self, earlier: _Run | None, inputs: PlanInput, candidate: str | None) -> bool:
+    def _may_start(self, earlier: _Run | None) -> bool:
         return (
             self.may_start
-            and (
-                not candidate
-                or inputs.observation.answer_to(Fact(FactType.ROUTABLE, candidate)) is Answer.YES
-            )
             and (earlier is None or (earlier.finished.is_set() and earlier.retry_at <= time.monotonic()))
             and sum(not run.finished.is_set() for run in self._all_runs()) < MAX_RUNNING
         )
@@ -266,6 +265,15 @@ class Prober:
         return run
 
 
+def _has_pods_to_call(inputs: PlanInput, state: State) -> bool:
+    """Without a route, the first ready replica serves clients, so the probe does not wait for the others."""
+    if state.candidate is None:
+        return True
+    ready = inputs.observation.request_replicas(state.candidate)
+    is_serving = not state.has_route and bool(ready) and all(ready.values())
+    return is_serving or inputs.observation.answer_to(Fact(FactType.ROUTABLE, state.candidate)) is Answer.YES
+
+
 def _find_circumstances(
     finder: TargetFinder, stable: Target | None, target: Target, name: str
 ) -> Circumstances:
@@ -278,7 +286,7 @@ def _find_circumstances(
         is_repeated=bool(state.current_quiet_steps),
         load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
         error_limit=_choose_error_limit(state.accepted.parsed_policy),
-        has_users=bool(state.published.traffic_percent),
+        has_users=bool(state.published.traffic_percent or (state.candidate and not state.has_route)),
         shares_gpu=stable is not None and stable.shared_node == target.shared_node != "",
         has_approved_model=has_approved_model(finder.history, state),
         shares_cache=len(specs) > 1 and bool(find_shared_caches(*specs)),
@@ -328,7 +336,7 @@ def _await_confirmation(failure: Finding, inputs: PlanInput) -> Finding:
 
 def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State) -> Finding:
     """Fail a probe that is unknown again after the deadline, if nothing serves while it holds the traffic."""
-    is_outage = state.stops_stable_first and state.candidate and not state.published.traffic_percent
+    is_outage = state.stops_stable_first and state.has_route and state.is_in_downtime
     is_repeated = undecided_result(state, name) is not None
     if result.answer is Answer.UNKNOWN and is_outage and is_repeated and _is_overdue(inputs, state):
         reason = f"undecided at the progress deadline: {result.description}"

@@ -1,7 +1,8 @@
 """Choose the pod of each revision that the probe calls. No I/O.
 
 It is a Ready pod of the workload that the route would send requests to, at the route's port, which may be a
-sidecar's. No address ever comes from a user's file.
+sidecar's. Without a route, the port is the one that a Service leads to, or else the model server's own.
+No address ever comes from a user's file.
 """
 
 import re
@@ -19,7 +20,8 @@ from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.planner.traffic.route_kinds import route_of
 from gitops_rollout.workloads.modelserving.observation.metrics import PHASE_LABEL
-from gitops_rollout.workloads.observation.ports import PodPorts, is_for_metrics
+from gitops_rollout.workloads.modelserving.observation.pod_labels import find_server_container
+from gitops_rollout.workloads.observation.ports import PodPorts, find_server_port, is_for_metrics
 from gitops_rollout.workloads.protocol import Kind
 from gitops_rollout.workloads.registry import list_exporters
 from gitops_rollout.workloads.revisions.history import History
@@ -31,6 +33,10 @@ from gitops_rollout.workloads.routes.pools import Pool
 
 class NoTarget(Exception):
     """A revision has Ready pods, but none that may be called. The message has the remedy."""
+
+
+class SharedFrontend(NoTarget):
+    """The frontends may pass a request to stable's workers, for as long as those run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,13 +99,31 @@ class TargetFinder:
             if not pod.is_surge  # it may be deleted in the middle of the probe
         ]
         serving = [(pod, port) for pod in ready if (port := self._serving_port(revision, pod))]
-        if not serving and (not ready or revision == self.state.stable):
+        is_stable = revision == self.state.stable
+        if not serving and (not ready or is_stable):
             return None
-        compared = {self.state.stable, self.state.candidate}
-        own = [(pod, port) for pod, port in serving if not compared <= {*pod.revisions}]
+        if not serving:
+            raise NoTarget("no pod has a known port for requests; declare the server's containerPort")
+        own = [(pod, port) for pod, port in serving if not self._is_shared(pod)]
+        if self._has_common_frontends(serving[0][0], revision):
+            if is_stable:
+                return None
+            if any(self.state.stable in pod.revisions and not self._is_shared(pod) for pod in self.observed):
+                raise SharedFrontend("its frontends also reach stable's workers; write strategy: Parallel")
+            own = serving
         if not own:
             raise NoTarget(f"no pod that takes requests belongs to {revision} alone; write route or gateway")
         return self._target(revision, *own[turn % len(own)])
+
+    def _is_shared(self, pod: ObservedPod) -> bool:
+        return {self.state.stable, self.state.candidate} <= {*pod.revisions}
+
+    def _has_common_frontends(self, pod: ObservedPod, revision: str) -> bool:
+        """Return whether a pod is a frontend that finds the workers of both revisions."""
+        state = self.state
+        if state.candidate is None or state.has_route or state.graph(state.candidate) is not None:
+            return False
+        return self.kind.observed.readiness_port(self.live[pod.name], self.history[revision].text) is not None
 
     def ready_since(self, revision: str) -> str:
         """Return when a revision's last pod became Ready. A frontend may be much older than its workers."""
@@ -125,7 +149,7 @@ class TargetFinder:
                 return None
             decode = mapping(pd_group(pool.server or {}).get("decodeLabels"))
             return pool.port if _has_labels(pod, {**pool.selector, **decode}) else None
-        # Without a pool of ours, call a Dynamo frontend, or else the only port of a model server.
+        # Without a pool of ours, call a Dynamo frontend, or else a model server.
         serves = any(
             component == observed.component
             and exporter.serves_requests
@@ -133,10 +157,23 @@ class TargetFinder:
             and not exporter.prefill
             for component, exporter in list_exporters(self.kind, spec_text, name)
         )
-        if not serves or endpoint is None or not _has_labels(pod, endpoint.labels):
+        if not serves or (endpoint is not None and not _has_labels(pod, endpoint.labels)):
             return None
-        main = [port for port, is_main in endpoint.ports.items() if is_main]
-        return self.kind.observed.readiness_port(pod, spec_text) or (main[0] if len(main) == 1 else None)
+        frontend_port = self.kind.observed.readiness_port(pod, spec_text)
+        if frontend_port is not None or endpoint is None:
+            return frontend_port
+        template = mapping(self.kind.observed.template(spec_text, pod))
+        ports = list_ports(self.services, self.state, revision, pod, PodPorts.of_pod(pod, template, endpoint))
+        called = [port.number for port in ports if port.number and not port.is_for_metrics]
+        own = find_server_port(find_server_container(template))
+        return called[0] if called and own not in called else own
+
+    def _needs_prefill(self, revision: str, observed: ObservedPod) -> bool:
+        """Return whether a pod is a decode role of a workload that has no pool to pair it."""
+        exporters = dict(list_exporters(self.kind, self.history[revision].text, self.key.name))
+        own = exporters.get(observed.component)
+        is_server = own is not None and own.has_http_server and own.engine not in (Engine.VLLM, Engine.DYNAMO)
+        return is_server and any(exporter.prefill for exporter in exporters.values())
 
     def _is_prefill(self, revision: str, observed: ObservedPod) -> bool:
         """Return whether a pod's role only prepares requests for the others in its pool."""
@@ -197,6 +234,8 @@ class TargetFinder:
         prefill = self._find_prefill(revision, pool) if pool is not None and pool.ours else ""
         # Without a sidecar that calls prefill, only vLLM's decode pods answer.
         is_unpaired = bool(prefill) and port in own and infer_engine([*engines]) is Engine.SGLANG
+        if pool is None:
+            is_unpaired = self._needs_prefill(revision, observed)
         return Target(
             observed.name,
             text(at(pod, "metadata", "uid")),

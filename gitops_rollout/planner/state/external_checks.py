@@ -9,6 +9,8 @@ not the cluster is observed, and without Prometheus.
 The probe is an external check that the service reports itself. It calls the pods, and so needs no header.
 If stable stops before the candidate starts, it also blocks the first gate until stable's answers are stored.
 The candidate then gets its traffic after the first sound answers, and only later gates need the verdict.
+
+Without a route, ready pods serve at once. The probe then blocks every gate after the candidate's first pods.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -100,7 +102,7 @@ def external_checks(
         )
     route = state.routed.route if state.routed is not None else None
     header = route.header if route is not None and state.published.header and _is_rolling_out(state) else None
-    due = {*blocking_checks(state, gate), *_reachable_checks(state), *_reached_probes(state)}
+    due = {*blocking_checks(state, gate), *_reachable_checks(state), *reached_probes(state)}
     starting = any(_concerns_candidate(state, fact) for fact in unproven)
     checks = []
     for name in _external_check_names(_steps(state)):
@@ -115,7 +117,7 @@ def external_checks(
 
 def _as_probe(state: State, check: ExternalCheck) -> ExternalCheck:
     is_ready = check.state is CheckState.READY
-    check = replace(check, header=None, is_probe=True, records_stable=is_ready and _is_before_stop(state))
+    check = replace(check, header=None, is_probe=True, records_stable=is_ready and not state.candidate)
     found = undecided_result(state, check.name)
     if found is None or not is_ready:
         return check
@@ -132,8 +134,8 @@ def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, 
     """Return the probes that are due and have no verdict, by name. `find_gate` returns the due gate."""
     names = _not_passed(state, _probe_names(_steps(state)))
     if names and _is_rolling_out(state):
-        names = (*_reached_probes(state), *blocking_checks(state, find_gate()))
-    elif names and _is_before_stop(state) and _starts_pods(find_gate()):
+        names = (*reached_probes(state), *blocking_checks(state, find_gate()))
+    elif names and state.candidate is None and _stops_stable(state, find_gate()):
         # A stable that was down may recover while the gate is open.
         recorded = [answers.check for answers in current_stable_answers(state) if answers.replies]
         names = tuple(name for name in names if name not in recorded)
@@ -145,13 +147,13 @@ def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, 
 
 def passed_probes(state: State) -> list[CheckVerdict]:
     """Return the verdicts of the probes that have passed in this attempt, on a model's answers."""
-    verdicts = (verdict_of(state, name) for name in dict.fromkeys(_reached_probes(state)))
+    verdicts = (verdict_of(state, name) for name in dict.fromkeys(reached_probes(state)))
     return [verdict for verdict in verdicts if verdict and verdict.answered]
 
 
 def has_probe(state: State) -> bool:
     """Return whether a probe applies to the current step, and gets answers or has yet to run."""
-    verdicts = (verdict_of(state, name) for name in _reached_probes(state))
+    verdicts = (verdict_of(state, name) for name in reached_probes(state))
     return any(verdict is None or verdict.answered for verdict in verdicts)
 
 
@@ -201,7 +203,7 @@ def _allows_early_traffic(state: State, name: str) -> bool:
 
 
 def _list_unpassed(state: State, gate: Gate | None) -> tuple[str, ...]:
-    if _is_before_stop(state) and _starts_pods(gate):
+    if _stops_stable(state, gate):
         recorded = [answers.check for answers in current_stable_answers(state)]
         return _not_passed(state, (name for name in _probe_names(_steps(state)) if name not in recorded))
     if gate is None or not _is_rolling_out(state) or not _advances(gate):
@@ -209,6 +211,8 @@ def _list_unpassed(state: State, gate: Gate | None) -> tuple[str, ...]:
     # A gate to a later step needs the checks of every step so far.
     leaves_step = gate.base_step != state.published.step
     required = _external_check_names(_steps_up_to(state, state.published.step)) if leaves_step else []
+    if _serves_without_route(state):
+        required += reached_probes(state)
     if gate.header and not state.published.header:
         # An evaluation needs this gate to reach the candidate. A probe does not.
         return _not_passed(state, [*required, *_probe_names(_steps_up_to(state, gate.base_step))])
@@ -255,8 +259,20 @@ def needs_header(state: State, step: str | None) -> bool:
     return any(verdict_of(state, name) is None for name in names)
 
 
-def _reached_probes(state: State) -> list[str]:
-    return _probe_names(_steps_up_to(state, state.published.step)) if _is_rolling_out(state) else []
+def reached_probes(state: State) -> list[str]:
+    if not _is_rolling_out(state):
+        return []
+    # The first round of a step may be too small to count as that step.
+    first = _steps(state)[:1] if _serves_without_route(state) else ()
+    return _probe_names(_steps_up_to(state, state.published.step) or first)
+
+
+def _serves_without_route(state: State) -> bool:
+    """Return whether the candidate has pods of every component, and nothing keeps clients from them."""
+    graph = state.graph(state.candidate)
+    if graph is None:
+        return not state.has_route and state.published.step is not None
+    return not state.has_route and all((graph.replicas or {}).values())
 
 
 def _reachable_checks(state: State) -> list[str]:
@@ -285,12 +301,12 @@ def _advances(gate: Gate) -> bool:
     return gate.step not in {gates.TRAFFIC_TO_STABLE, *gates.POLICY_CHANGES} - {gates.PROMOTE}
 
 
-def _is_before_stop(state: State) -> bool:
-    return state.stops_stable_first and state.candidate is None and state.withdraw is None
-
-
-def _starts_pods(gate: Gate | None) -> bool:
-    return gate is not None and gate.partition is not None
+def _stops_stable(state: State, gate: Gate | None) -> bool:
+    """Return whether the first gate may leave stable no pod to compare the candidate with."""
+    if gate is None or gate.partition is None or state.candidate is not None or state.withdraw is not None:
+        return False
+    is_in_place = state.graph(state.offered) is None and not state.has_route
+    return state.stops_stable_first or (is_in_place and not all(gate.partition.values()))
 
 
 def _is_rolling_out(state: State) -> bool:

@@ -13,7 +13,7 @@ from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.policy.soak import SHORTEST_AUTO_SECONDS
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.clocks import step_started
-from gitops_rollout.planner.state.external_checks import has_probe
+from gitops_rollout.planner.state.external_checks import has_probe, reached_probes, verdict_of
 from gitops_rollout.planner.state.gate import current_step, everything_approved
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.metric_subjects import subject_of
@@ -210,9 +210,16 @@ def _replica_share(kind: Kind, state: State) -> float:
 
 
 def probe_spans(state: State) -> tuple[tuple[int, int], ...]:
-    """Return the times in which engines counted a repeated probe, or the recording of stable's answers."""
+    """Return the times in which engines counted a probe beside their clients' requests."""
     recordings = (_seconds(answers.at) for answers in state.stableAnswers if answers.at and answers.replies)
     spans = [(end - _USUAL_PROBE, end + _SCRAPE_DELAY) for end in recordings]
+    for name in () if state.has_route else reached_probes(state):
+        verdict = verdict_of(state, name)
+        if verdict is not None and verdict.at:
+            spans.append((_seconds(verdict.at) - _USUAL_PROBE, _seconds(verdict.at) + _SCRAPE_DELAY))
+        elif not state.current_quiet_steps:
+            ready = _seconds(state.since.proven or state.since.changed)
+            spans.append((ready - _USUAL_PROBE, ready + _LONGEST_PROBE))
     for quiet in state.current_quiet_steps:
         due = _seconds(quiet.at)
         if quiet.probed:  # under `once`, it may have begun long after it was due

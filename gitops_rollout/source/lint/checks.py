@@ -161,7 +161,7 @@ def _external_reasons(
     if any(other.name == check.name for earlier_step in earlier for other in earlier_step.checks):
         return
     if check.probe is not None:
-        yield from _probe_reasons(forecast, earlier, step, context)
+        yield from _probe_reasons(forecast, earlier, context)
         return
     # `beforeTraffic` asks for the verdict before the candidate gets ordinary requests.
     if step.traffic is None:
@@ -179,14 +179,10 @@ def _external_reasons(
         yield f"no evaluation can reach the candidate; add header: true to the traffic of step {step.name}"
 
 
-def _probe_reasons(
-    forecast: StepForecast, earlier: Sequence[Step], step: Step, context: LintContext
-) -> Iterator[str]:
+def _probe_reasons(forecast: StepForecast, earlier: Sequence[Step], context: LintContext) -> Iterator[str]:
     if context.lacks_cluster:
         yield "it cannot find the pods, and so blocks every rollout; observe a `cluster:` in the settings"
-    if step.traffic is None:
-        yield "without a route, users reach Ready pods before the probe does; write route or gateway"
-    elif weighted := [other.name for other in earlier if other.traffic and other.traffic.weight != 0]:
+    if weighted := [other.name for other in earlier if other.traffic and other.traffic.weight != 0]:
         yield f"step {weighted[0]} sends traffic before the probe runs; write the check on that step"
     routing = forecast.policy.gateway and forecast.policy.gateway.model_routing
     if routing and needs_prefill_partner(routing.server):

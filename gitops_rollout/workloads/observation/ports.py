@@ -14,6 +14,7 @@ from gitops_rollout.workloads.observation.endpoint import Endpoint
 USUAL_PORTS: Mapping[Engine | None, int] = {Engine.SGLANG: 30000, Engine.LLAMACPP: 8080, Engine.OLLAMA: 11434}
 _DEFAULT_PORT = 8000
 _MENTIONING_FIELDS = ("command", "args", "env", "readinessProbe", "startupProbe", "livenessProbe")
+_PORT_OPTION = re.compile(r"--port[= ](\d{1,5})\b")
 _METRICS = re.compile("metric|prom(?!pt)|exporter|monitor|telemetry")
 
 
@@ -105,6 +106,20 @@ def _list_implied(endpoint: Endpoint | None) -> dict[str, int]:
     if endpoint is None or not endpoint.ports:
         return {}
     return {text(port["targetPort"]): next(iter(endpoint.ports)) for port in endpoint.service_ports}
+
+
+def find_server_port(container: Object) -> int | None:
+    """Return the port on which a model server most likely takes requests."""
+    ports = [port for port in sequence(container.get("ports")) if not is_for_metrics(port)]
+    declared = [number for port in ports if isinstance(number := at(port, "containerPort"), int)]
+    words = " ".join(map(str, (*sequence(container.get("command")), *sequence(container.get("args")))))
+    checked = PodPorts([container]).resolve(at(container, "readinessProbe", "httpGet", "port"))
+    usual = USUAL_PORTS.get(infer_engine(container), _DEFAULT_PORT)
+    if option := _PORT_OPTION.search(words):
+        return int(option[1])
+    if declared:
+        return next((port for port in (checked, usual) if port in declared), declared[0])
+    return checked or _find_default_port(container)
 
 
 def _find_default_port(container: Object) -> int | None:

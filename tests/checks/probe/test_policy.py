@@ -123,7 +123,7 @@ def test_invalid_request_is_refused(tmp_path, request_fields, words):
 def test_validate_warns_where_the_probe_cannot_protect(tmp_path):
     late = "steps: [25%, {name: all, replicas: 100%, checks: [probe]}]"
     assert "CHECK_INEFFECTIVE" not in validate(write(tmp_path))[1]
-    assert "users reach Ready pods before the probe" in validate(write(tmp_path, route=""))[1]
+    assert "CHECK_INEFFECTIVE" not in validate(write(tmp_path, route=""))[1]
     assert "sends traffic before the probe runs" in validate(write(tmp_path, late))[1]
     assert "its requests are never sent" in validate(write(tmp_path, "checks: [probe]"))[1]
 

@@ -8,13 +8,14 @@ import yaml
 
 from gitops_rollout import sdk
 from gitops_rollout.checks.probe.prober import find_load_obstacle
-from gitops_rollout.checks.probe.targets import NoTarget, TargetFinder
+from gitops_rollout.checks.probe.targets import NoTarget, SharedFrontend, TargetFinder
 from gitops_rollout.planner.state.facts import ObservedPod, PodState
 from gitops_rollout.planner.state.model import Accepted, Identity, Published, Routed, Since, State
 from gitops_rollout.workloads.revisions.history import History
 from gitops_rollout.workloads.revisions.record import NO_INJECTION, Revision
 from gitops_rollout.workloads.routes.pools import build_pool
 from tests.project.checkout import ROOT
+from tests.reconcile.support.services import graph
 from tests.workloads.routes.pickers.fleet import AROUND, role, serving
 from tests.workloads.routes.pickers.specs import rollout
 
@@ -144,6 +145,48 @@ def test_without_a_route_the_servers_own_port_is_called_unless_both_revisions_sh
     assert find(tmp_path, documents, ["server"]).port == 8000
     with pytest.raises(NoTarget, match="write route or gateway"):
         find(tmp_path, documents, ["server"], revisions=("old", "new"))
+
+
+@pytest.mark.parametrize(
+    ("fields", "port"),
+    [
+        ({"args": ["--port=9000"]}, 9000),
+        ({"readinessProbe": {"httpGet": {"port": 9001}}}, 9001),
+        ({"ports": [{"name": "metrics", "containerPort": 9090}, {"containerPort": 9002}]}, 9002),
+        ({"ports": [{"containerPort": 5557}, {"containerPort": 8000}]}, 8000),
+        ({"image": "sglang:1"}, 30000),
+    ],
+)
+def test_without_a_route_the_port_follows_from_the_container(tmp_path, files, fields, port):
+    files.pod["containers"] = [{"name": "main", "image": "vllm:1", **fields}]
+    assert find(tmp_path, {"chat": files.chat}, ["server"]).port == port
+
+
+def test_server_without_any_sign_of_a_port_is_no_target(tmp_path, files):
+    files.pod["containers"] = [{"name": "main", "image": "custom:1"}]
+    with pytest.raises(NoTarget, match="declare the server's containerPort"):
+        find(tmp_path, {"chat": files.chat}, ["server"])
+
+
+@pytest.mark.parametrize(("engine", "answers_alone"), [("vllm", True), ("sglang", False)])
+def test_without_a_route_only_vllm_decodes_alone(tmp_path, engine, answers_alone):
+    chat = yaml.safe_load(serving(role("prefill"), role("decode")).replace("vllm", engine))
+    target = find(tmp_path, {"chat": chat}, ["prefill", "decode"])
+    assert (target.pod, target.answers_alone) == ("decode", answers_alone)
+
+
+@pytest.mark.parametrize("revisions", [("new",), ("old", "new")])
+def test_frontend_of_a_whole_graph_is_called_once_stable_has_no_worker(tmp_path, revisions):
+    finder = build_finder(tmp_path, {"chat": yaml.safe_load(graph("dynamo:1.6.1"))}, [])
+    pod = {
+        "metadata": {"labels": {"nvidia.com/dynamo-component": "Frontend"}},
+        "status": {"podIP": "10.0.0.1"},
+    }
+    frontend = ObservedPod("front", "Frontend", revisions, PodState.READY)
+    finder = replace(finder, observed=[frontend], live={"front": pod})
+    assert (finder.find("new").port, finder.find("old")) == (8000, None)
+    with pytest.raises(SharedFrontend):
+        replace(finder, observed=[frontend, ObservedPod("w", "Worker", ("old",), PodState.READY)]).find("new")
 
 
 @pytest.mark.parametrize(("action", "proves_loaded"), [("httpGet", True), ("tcpSocket", False)])

@@ -46,9 +46,9 @@ class Owner(Team):
         }
         self.commit({"specs/chat.yaml": dump(deployment(f"vllm:{tag}", replicas=replicas, **fields))})
 
-    def write_policy(self, on_failure="Rollback", probe=(), **fields):
+    def write_policy(self, on_failure="Rollback", probe=(), route="Service/chat", **fields):
         checks = [{"preset": "probe", "onFailure": on_failure, **dict(probe)}]
-        policy = rollout("Deployment", "Service/chat", checks=checks, **{"proof": "Cluster", **fields})
+        policy = rollout("Deployment", route, checks=checks, **{"proof": "Cluster", **fields})
         self.commit({"specs/rollout.yaml": policy})
 
     def adopt(self, replicas=1, tag="old", **policy):
@@ -120,6 +120,12 @@ class Owner(Team):
         return "+".join(
             sorted(cluster.selected(cluster.live("v1", "Service", "", "chat")["spec"]["selector"]))
         )
+
+    @property
+    def current(self):
+        """The workload's report, also if the last pass had nothing to do."""
+        with self.open() as runner:
+            return runner.status(self.now).workloads[0]
 
     def wait(self, passes):
         return [self.turn() for _ in range(passes)][-1]
