@@ -31,6 +31,7 @@ from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import WHOLE, Thresholds, WorkloadKey
 from gitops_rollout.output.change_summary import RESTART_SUFFIX, ChangeSummary, Wording, read_summary
 from gitops_rollout.output.render.diff_text import component_display_name
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inputs import Command, PublishedState
 from gitops_rollout.planner.state.model import Health, State, encode_partition
 from gitops_rollout.planner.state.quiet_steps import describe_quiet_steps
@@ -56,6 +57,7 @@ def summarize_transition(
             before.stable != after.stable and not before.is_replacing_load,
             f"complete: {after.stable} is stable",
         ),
+        (after.is_unjudged > before.is_unjudged, f"postpone {before.candidate}: no verdict"),
         (after.is_postponed > before.is_postponed, f"postpone {before.candidate}: no room"),
         (
             before.candidate is not None and after.candidate is None,
@@ -143,6 +145,8 @@ def _describe_bookkeeping(published: PublishedState, after: State) -> _Summary:
         (len(before.vetoes) > len(after.vetoes), "accept the rejected changes again"),
         (len(before.baselines) < len(after.baselines), "import its history"),
         (before.baselines != after.baselines, "unpin its imported baselines"),
+        (len(after.approvals.unaccepted) > len(before.approvals.unaccepted), "leave a check to a person"),
+        (before.inconclusive != after.inconclusive, "update its inconclusive checks"),
         (bool(after.waiting_since) > bool(before.waiting_since), "wait for room"),
         (before.postponed != after.postponed, "update its wait for room"),
         (after.since.clearSeconds > before.since.clearSeconds, "end its soak: every check is clear"),
@@ -348,14 +352,12 @@ def _format_counts(by_component: Thresholds, kind: str = "") -> str:
 
 
 def _describe_new_verdicts(before: State, after: State) -> str:
+    asked = [record for record in after.approvals.unaccepted if record not in before.inconclusive]
+    changed = [record.check for record in asked if record.cause is Inconclusive.CHANGED_ANSWERS]
     new = (
         f"check {verdict.check} {verdict.result}"
         + (" (vectors not comparable with stable's)" if verdict.vectorsChanged else "")
-        + (
-            " (answers differ from stable's)"
-            if after.changedAnswers not in (None, before.changedAnswers)
-            else ""
-        )
+        + (" (answers differ from stable's)" if verdict.check in changed else "")
         for verdict in after.verdicts
         if verdict not in before.verdicts
     )

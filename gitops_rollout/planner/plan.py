@@ -38,7 +38,7 @@ from gitops_rollout.planner.phases import (
 )
 from gitops_rollout.planner.phases.blocked import apply_safe_changes
 from gitops_rollout.planner.phases.commands import baselines, dispatch, rollback
-from gitops_rollout.planner.phases.observation import advance, autoscaler, stuck_rollback
+from gitops_rollout.planner.phases.observation import advance, autoscaler, stuck_rollback, unjudged
 from gitops_rollout.planner.phases.observation.checks import warn_of_low_traffic
 from gitops_rollout.planner.phases.observation.planned_totals import follow_planners
 from gitops_rollout.planner.phases.observation.unhealthy_stable import (
@@ -62,6 +62,7 @@ from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.external_checks import due_probes
 from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inherited import NOTHING_INHERITED
 from gitops_rollout.planner.state.inputs import (
     CommandKind,
@@ -96,6 +97,7 @@ PHASES: tuple[Phase, ...] = (
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
     record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
+    unjudged.record_missing_metrics,  # ask for a merge if a metric check is known to get no data
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
     follow_planners,  # size a parallel rollout from the workers that Dynamo's planners run
@@ -442,6 +444,8 @@ def _is_only_waiting(planned: Plan) -> bool:
         return False
     if state.is_postponed:  # its turn depends on other rollouts
         return False
+    if any(record.cause is Inconclusive.NO_VERDICT for record in state.approvals.unaccepted):
+        return False  # the obstacle may go at any time
     return not (
         # Several deadlines run while the cluster lacks a fact, or while the candidate does not serve.
         any(fact.type not in (FactType.VERDICT, FactType.PASSED) for fact in planned.unproven)

@@ -260,6 +260,7 @@ def _judge_attempt(attempt: AttemptRecord, current: State, *, is_undone: bool) -
     rows = (
         (_is_complete(attempt), Result.PASSED, ""),
         (is_taken_back, Result.REJECTED, "was rolled back"),
+        (after is not None and after.is_unjudged, Result.PENDING, "could not be judged"),
         (attempt.is_postponed, Result.PENDING, "waits for room"),
         (after is not None or awaits_person, Result.SKIPPED, ""),
         (state.has_failed_check, Result.FAILING, "has failed a check"),

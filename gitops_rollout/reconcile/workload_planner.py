@@ -142,6 +142,7 @@ class WorkloadPlanner:
             self.commands.get(key),
             uses_pull_requests=self.pipeline.forge is not None,
             applies_to_cluster=self.pipeline.apply,
+            has_prometheus=self.pipeline.metrics is not None,
             _stops_other_model=lambda: snapshot._parks_workload,
         )
 

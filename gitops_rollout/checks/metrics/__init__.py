@@ -13,6 +13,7 @@ checks (presets), and `custom_check` the queries that users write.
 - Latency: `work` and `equal_work` allow for unequal load and caches, and `sizing_load` for load that the
   rollout causes. `token_time` handles engines without a histogram.
 - Too few requests: `low_traffic` judges a small sample, and `starvation` times out an undecided check.
+  `unscraped` detects a workload that Prometheus lacks altogether.
 - `soak: Auto`: `early_pass` passes early.
 - Draining: `in_flight_query` counts running requests, and `arrivals` new ones.
 - Display: `wording` formats values, and `check_series` measures a check over time for the dashboard.

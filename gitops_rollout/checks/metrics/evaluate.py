@@ -41,7 +41,7 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
     source = find_metric_source(soak.subject, check.preset, check.engine)
     if check.preset is None or source is None:
         return _evaluate(check, source, soak, query)
-    query = _remember_results(without_probe_requests(query, soak))
+    query = remember_results(without_probe_requests(query, soak))
     finding = _evaluate(check, source, soak, query)
     if soak.is_sequential and finding.answer is not Answer.NO and not finding.is_clear:
         failure = _find_pooled_failure(check, source, soak, query)
@@ -53,7 +53,7 @@ def evaluate_check(check: Check, soak: Soak, query: Query) -> Finding:
     return judge_low_traffic(check, source, soak, query, finding)
 
 
-def _remember_results(query: Query) -> Query:
+def remember_results(query: Query) -> Query:
     """An undecided check is judged in several ways, from the same series."""
     cached = cache(query)
     return lambda promql, moments: cached(promql, tuple(moments))

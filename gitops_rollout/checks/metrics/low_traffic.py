@@ -2,7 +2,8 @@
 
 The requests that it did have are judged again, as one small sample. Clear failures fail `errors`. Otherwise
 the result is marked `lacks_requests`, which stops its deadline, and under `lowTraffic: Pass` a sample without
-a fault passes after a longer soak.
+a fault passes after a longer soak. Any other sample is then left to a person: one with a failed request,
+with a refusal that stable does not have, or with neither requests nor a probe.
 
 Few requests in the metrics are not yet a quiet service. Both revisions must be scraped, and the candidate
 must have completed the requests that were due.
@@ -28,13 +29,19 @@ from gitops_rollout.api.policy.checks import Check, LowTraffic
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.checks.metrics.counts import Counts
 from gitops_rollout.checks.metrics.lost_requests import read_requests
-from gitops_rollout.checks.metrics.preset_check import SLICE_SECONDS, grid_before, grid_since_warmup
+from gitops_rollout.checks.metrics.preset_check import (
+    LONG_BASELINE,
+    SLICE_SECONDS,
+    grid_before,
+    grid_since_warmup,
+)
 from gitops_rollout.checks.metrics.preset_queries import Query, TimeGrid, read_counts
 from gitops_rollout.checks.metrics.significance import MIN_REQUESTS
 from gitops_rollout.checks.metrics.silence import expected_requests, is_scraped, slice_after_last
 from gitops_rollout.checks.metrics.sizing_load import evaluate_under_load
 from gitops_rollout.infra.ports import Series
 from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.metric_window import DEFAULT_SOAK_SECONDS, Soak
 from gitops_rollout.planner.state.timestamps import format_timestamp
 
@@ -123,23 +130,51 @@ def judge_low_traffic(
         return undecided
     if soak.stable_serves and (not is_scraped(stable, grid) or _lacks_counters(check, soak, stable)):
         cause = "without stable's metrics, the service's traffic is unknown"
-        return replace(undecided, description=f"{undecided}; {cause}")
+        return replace(
+            undecided, description=f"{undecided}; {cause}", is_measuring=False, lacks_requests=False
+        )
     requests = round(sum(candidate.answered))
     # SGLang and Dynamo create their series with the first request, so an unused stable lacks none.
     relaxed = replace(soak, small_sample=requests, stable_serves=soak.stable_serves and any(stable.scraped))
     sample = evaluate_under_load(check, check.preset, source, relaxed, query)
     if sample.answer is not Answer.YES:
-        return _weigh_excess(check, requests, sample, undecided)
+        excess = _weigh_excess(check, requests, sample, undecided)
+        is_left = (
+            excess.answer is Answer.UNKNOWN
+            and excess.lacks_requests
+            and not describe_wait(check, soak, requests)
+        )
+        return replace(excess, inconclusive=Inconclusive.SUSPECTED_FAULT) if is_left else excess
     if _misses_requests(soak, grid, candidate, stable):
         return undecided
+    return _conclude(check, soak, query, (candidate, stable), sample, undecided)
+
+
+def _conclude(  # noqa: PLR0913, PLR0917  # the second half of `judge_low_traffic`
+    check: Check, soak: Soak, query: Query, sides: tuple[Counts, Counts], sample: Finding, undecided: Finding
+) -> Finding:
+    """Pass a sample that shows no excess, or wait for more requests, or leave it to a person."""
+    candidate, stable = sides
+    grid, requests = grid_since_warmup(check, soak), round(sum(candidate.answered))
     measured = (
         f"low traffic: {plural(requests, 'request')} in {format_duration(grid.slice_count * grid.step)}"
     )
-    wait = describe_wait(check, soak, round(sum(candidate.completed)))
+    completed = round(sum(candidate.completed))
+    wait = describe_wait(check, soak, completed)
+    doubt = "" if wait else _describe_failures(check, soak, query, candidate, stable)
     if soak.by_connection and (kept := round(sum(stable.ended[grid.slice_count // 2 :]))) > requests:
         measured += f", while open connections sent stable {kept} in the last half of that time"
     elif not wait and _has_traffic_stopped(check, soak, query, candidate):
-        wait = "its requests have stopped, so it waits for more; check the route"
+        doubt = "its requests have stopped; check the route"
+    if doubt or not (wait or completed or soak.has_probe):
+        return Finding(
+            Answer.UNKNOWN,
+            f"{measured}; {doubt or 'no probe has tested it either'}",
+            is_measuring=True,
+            lacks_requests=True,
+            requests=requests,
+            inconclusive=Inconclusive.SUSPECTED_FAULT if doubt else Inconclusive.NO_REQUESTS,
+        )
     return Finding(
         Answer.UNKNOWN if wait else Answer.YES,
         f"{measured}; {wait}; so far: {undecided}"
@@ -150,6 +185,28 @@ def judge_low_traffic(
         requests=requests,
         is_clear=sample.is_clear and not wait,
     )
+
+
+def _describe_failures(check: Check, soak: Soak, query: Query, candidate: Counts, stable: Counts) -> str:
+    """Describe the requests of a small sample that a person must judge. Clients' mistakes hit stable too."""
+    if check.preset is not Preset.ERRORS:
+        return ""
+    failed = round(max(sum(candidate.bad), sum(candidate.growth_of(CounterRole.ROUTED_BAD))))
+    if failed and not candidate.mixes_mistakes:
+        return f"{failed} of them failed"
+    refused = _count_refused(candidate)
+    if not refused or _count_refused(stable):
+        return ""
+    end = soak.began or soak.step_started
+    hours = TimeGrid.between(end - LONG_BASELINE, end, 4 * SLICE_SECONDS)
+    if _count_refused(read_requests(check, soak.subject.stable, hours, query)):
+        return ""
+    return f"it refused {refused} of them, and stable none"
+
+
+def _count_refused(counts: Counts) -> int:
+    mistakes = sum(counts.bad) if counts.mixes_mistakes else 0
+    return round(sum(counts.growth_of(CounterRole.REFUSED)) + mistakes)
 
 
 def _lacks_counters(check: Check, soak: Soak, stable: Counts) -> bool:
@@ -170,13 +227,11 @@ def _weigh_excess(check: Check, requests: int, sample: Finding, undecided: Findi
 
 
 def describe_wait(check: Check, soak: Soak, requests: int) -> str:
-    """Explain why a small sample without a fault does not pass yet; empty if it does."""
+    """Explain why a small sample without a fault is not judged yet; empty if it is."""
     if requests < (check.min_requests or 0):
         return f"waiting for {check.min_requests} requests, as minRequests demands"
     if check.low_traffic is LowTraffic.HOLD:
         return "it waits for more; send some, write lowTraffic: Pass, or promote with --skip-soak"
-    if not requests and not soak.has_probe:
-        return "without a probe it waits for one answer; send a request, or promote with --skip-soak"
     if soak.has_ended_early:
         return ""
     end = soak.ends_at(check) + min(2 * soak.length, _LONGEST_EXTENSION)

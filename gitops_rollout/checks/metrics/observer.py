@@ -31,7 +31,7 @@ from gitops_rollout.checks.metrics.arrivals import (
     without_rises,
 )
 from gitops_rollout.checks.metrics.deleted_pods import DeletedPods
-from gitops_rollout.checks.metrics.evaluate import evaluate_check
+from gitops_rollout.checks.metrics.evaluate import evaluate_check, remember_results
 from gitops_rollout.checks.metrics.in_flight_query import (
     are_frontends_unused,
     check_requests_finished,
@@ -44,13 +44,15 @@ from gitops_rollout.checks.metrics.preset_check import SHORT_WINDOW
 from gitops_rollout.checks.metrics.series_origin import Doubt, OwnPods, find_doubt, keep_proven, read_targets
 from gitops_rollout.checks.metrics.starvation import has_timed_out
 from gitops_rollout.checks.metrics.stored_labels import prefer_labels
+from gitops_rollout.checks.metrics.unscraped import UNSCRAPED, is_unscraped
 from gitops_rollout.infra.ports import Metrics, Series
 from gitops_rollout.planner.phases.due_gate import awaited_drain
 from gitops_rollout.planner.state.clocks import traffic_changed
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding, ObservedPod, PodState
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inputs import PlanInput, PublishedState
-from gitops_rollout.planner.state.metric_subjects import subject_of
-from gitops_rollout.planner.state.metric_window import Soak, current_soak, probe_spans
+from gitops_rollout.planner.state.metric_subjects import subject_of, why_unusable
+from gitops_rollout.planner.state.metric_window import Soak, current_soak, probe_spans, rollout_metric_checks
 from gitops_rollout.planner.state.model import Health, State
 from gitops_rollout.planner.state.ready_replicas import ready_instances
 from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
@@ -63,9 +65,7 @@ _MIN_LOOKBACK = 600
 """The seconds of samples that a drain is judged by, unless `timeouts.drain` is longer."""
 _ENDED_AFTER = 60
 """The seconds without a sample after which the series of a deleted pod counts as ended."""
-_NO_PROMETHEUS_MESSAGE = (
-    "checks cannot run, so the rollout waits: name a Prometheus under `metrics` in the settings"
-)
+_NO_PROMETHEUS_MESSAGE = "checks cannot run: name a Prometheus under `metrics` in the settings"
 _GAUGE = "kthena_router_active_upstream_requests"
 
 
@@ -108,7 +108,7 @@ class MetricsObserver:
     def add_check_results(self, inputs: PlanInput, published: PublishedState) -> PlanInput:
         """Add the results of the current step's checks to the plan input.
 
-        Only a soaking workload is queried.
+        Before the candidate starts, look up whether its checks can get any data.
         """
         state = published.file.state
         kind, policy = inputs.kind.under(state.strategy), state.accepted.parsed_policy
@@ -119,6 +119,8 @@ class MetricsObserver:
             self.deleted_pods.record(inputs.key, inputs.observation.pod_identifiers, inputs.now)
         soak = current_soak(kind, inputs.key, published.history, state, inputs.now)
         cluster_proof = policy.proof is Proof.CLUSTER
+        if cluster_proof and state.offered is not None and state.candidate is None:
+            return replace(inputs, missing_metrics=self._find_missing_metrics(inputs, published))
         if soak is None or (self.metrics is None and not cluster_proof):
             return inputs
         soak = _add_weight(_add_health(soak, inputs, state), inputs, state)
@@ -130,6 +132,30 @@ class MetricsObserver:
         if measured != checks:
             results = self.run_checks({inputs.key: checks})[inputs.key]
         return _with_findings(inputs, results)
+
+    def _find_missing_metrics(self, inputs: PlanInput, published: PublishedState) -> dict[str, str] | None:
+        """Return why the offered revision's checks will have no data, by name; None if that is unknown."""
+        state, history = published.file.state, published.history
+        kind = inputs.kind.under(state.strategy)
+        checks, offered = rollout_metric_checks(kind, state), history.get(state.offered)
+        if self.metrics is None or self._outage or not checks or offered is None:
+            return None
+        missing = {check.name: why for check in checks if (why := why_unusable(check, kind, offered.text))}
+        if history.get(state.stable) is None or not inputs.observation.has_ready_replica(state.stable):
+            return missing or None
+        now = int(inputs.now.timestamp())
+        query = remember_results(self.metrics.at)
+        try:
+            stable = subject_of(inputs.key, history, state, state.stable, kind)
+            stable = prefer_labels(stable, query, inputs.now)
+            unscraped = [check.name for check in checks if is_unscraped(check, stable, now, now, query)]
+        except NoAnswer:
+            return None  # the check itself will report it
+        except MetricsUnavailable as error:
+            self._outage = f"Prometheus: {error}"
+            self._record_failure(self._outage)
+            return None
+        return dict.fromkeys(unscraped, UNSCRAPED) | missing
 
     def run_checks(self, steps: Mapping[WorkloadKey, StepChecks]) -> dict[WorkloadKey, dict[Fact, Finding]]:
         """Return the results of each workload's checks."""
@@ -305,7 +331,7 @@ class MetricsObserver:
         soak = step.soak
         if self._outage or self.metrics is None:
             if reason := why_unmeasurable(check, soak.subject) or self._outage:
-                return Finding(Answer.UNKNOWN, reason)
+                return Finding(Answer.UNKNOWN, reason, is_outage=reason == self._outage)
             self._record_failure(_NO_PROMETHEUS_MESSAGE)
             return Finding(Answer.UNKNOWN, _NO_PROMETHEUS_MESSAGE)
         try:
@@ -321,7 +347,7 @@ class MetricsObserver:
         except MetricsUnavailable as error:
             self._outage = f"Prometheus: {error}"
             self._record_failure(self._outage)
-            return Finding(Answer.UNKNOWN, self._outage)
+            return Finding(Answer.UNKNOWN, self._outage, is_outage=True)
 
     def _record_failure(self, message: str, key: WorkloadKey | None = None) -> None:
         problem = Problem(code="METRICS_UNAVAILABLE", message=message)
@@ -333,9 +359,21 @@ def _measure_check(check: Check, step: StepChecks, metrics: Metrics) -> Finding:
     now = datetime.fromtimestamp(step.soak.now, UTC)
     soak = replace(step.soak, subject=prefer_labels(step.soak.subject, metrics.at, now))
     finding = evaluate_check(check, soak, metrics.at)
-    if finding.answer is Answer.UNKNOWN and step.deadline and check.on_failure is OnFailure.ROLLBACK:
+    if finding.answer is not Answer.UNKNOWN or not step.deadline:
+        return finding
+    if _lacks_workload(check, soak, finding, metrics):
+        return replace(finding, description=f"{finding}; {UNSCRAPED}", inconclusive=Inconclusive.NO_VERDICT)
+    if check.on_failure is OnFailure.ROLLBACK:
         return replace(finding, has_timed_out=has_timed_out(check, soak, step.deadline, metrics.at))
     return finding
+
+
+def _lacks_workload(check: Check, soak: Soak, undecided: Finding, metrics: Metrics) -> bool:
+    """Return whether a check is undecided after its soak, and Prometheus has not scraped stable either."""
+    stable = soak.subject.stable
+    if stable is None or soak.ready is None or soak.now < soak.ends_at(check) or undecided.is_measuring:
+        return False
+    return is_unscraped(check, stable, soak.began or soak.step_started, soak.now, metrics.at)
 
 
 def _pods_that_must_report(inputs: PlanInput, published: PublishedState, subject: QuerySubject) -> int:

@@ -469,6 +469,8 @@ class _Evaluation:
             slices = max(2, SHORT_WINDOW // self.grid.step)
             # Reloading a model takes minutes, so a lost worker is left to the health rules.
             failed = sum(down[-slices:]) >= slices and not self.soak.interrupted
+            # Under Manual proof, the soak begins while the workers still load.
+            failed = failed and (self.soak.is_observed or any(self._candidate.completed))
             answer = Answer.NO if failed else Answer.UNKNOWN
             description = "the frontends refuse requests, because a model has no ready workers"
             yield Finding(answer, description, fails_most_requests=failed)

@@ -1,4 +1,4 @@
-"""Decide whether an undecided check has run out of time, so that its candidate must lose its traffic.
+"""Decide whether an undecided check has run out of time, although requests were due.
 
 It gets the progress deadline. While it is measuring, it gets at least the soaks that a verdict can take.
 Time counts only with proof that Prometheus works and that the service has requests: an outage, missing
@@ -35,7 +35,7 @@ _TRICKLE = 0.05
 def has_timed_out(check: Check, soak: Soak, deadline: int, query: Query) -> bool:
     """Return whether a check that is undecided now has had all the time that it gets."""
     if why_unmeasurable(check, soak.subject):
-        return _began_before(check, soak, soak.now - deadline)
+        return False
     if is_starved(check, soak, deadline, query):
         return not evaluate_check(check, soak, query).lacks_requests
     is_late = _began_before(check, soak, soak.now - MAX_INCONCLUSIVE_SOAKS * soak.length)

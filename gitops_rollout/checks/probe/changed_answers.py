@@ -33,7 +33,8 @@ from gitops_rollout.checks.probe.scored_prompts import (
 )
 from gitops_rollout.planner.state.facts import Answer, Distance, Finding, Sample
 
-_MAX_MODELS = 4
+_MAX_UNCOMPARED_MODELS = 4
+"""Without `compareAnswers`, the prompts only test the chat template, which adapters share."""
 _MAX_RECORDED_MODELS = 2
 """Each adds up to 20 kB to the rollout file."""
 _MAX_SAMPLES = 3
@@ -76,7 +77,7 @@ class AnswerComparer:
             reason = f"{subject}: {server} stopped serving after a request for log-probabilities"
             remedy = advise_setting(probe, "compareAnswers: false")
             remedy = remedy if probe.is_standalone else "the next run will not ask for them"
-            return Finding(Answer.UNKNOWN, f"{reason}; {remedy}", fails_on_logprobs=True)
+            return Finding(Answer.UNKNOWN, f"{reason}; {remedy}", is_measuring=True, fails_on_logprobs=True)
         refused = (
             _IgnoredInput(prompt, f"{fault}, {prompt.shape}") for prompt, fault in collector.refused.items()
         )
@@ -122,8 +123,10 @@ class AnswerComparer:
             return "stable does not serve it now"
         probe = self.conversation.probe
         listing = self.conversation.listed[0]
-        most = _MAX_RECORDED_MODELS if listing.is_recorded or listing.is_for_record else _MAX_MODELS
-        has_room = len(self._collectors) < most or (probe.is_standalone and probe.compare_answers)
+        is_record = listing.is_recorded or listing.is_for_record
+        most = _MAX_RECORDED_MODELS if is_record else _MAX_UNCOMPARED_MODELS
+        compares_all = probe.compare_answers and (probe.is_standalone or not is_record)
+        has_room = compares_all or len(self._collectors) < most
         return "" if has_room else "too many models"
 
     def _collect(self, collector: AnswerCollector, *, is_long: bool) -> None:

@@ -23,7 +23,7 @@ from gitops_rollout.checks.probe.conversation import (
     describe_garbage,
     rejects_api,
 )
-from gitops_rollout.checks.probe.extra_models import ExtraModels, choose_compared
+from gitops_rollout.checks.probe.extra_models import ExtraModels, choose_compared, is_remote
 from gitops_rollout.checks.probe.form_comparison import FormComparer
 from gitops_rollout.checks.probe.reading import LONG_PROMPTS, Reader, choose_limit
 from gitops_rollout.checks.probe.replies import Pair, Withheld, excerpt
@@ -262,7 +262,28 @@ class Examination:
         if self.conversation.circumstances.is_repeated:
             return self._describe_reading()
         finding = self.comparer.add_to(self._describe_reading(), self.answered)
-        return self._add_uncompared(finding) if finding.answer is Answer.YES else finding
+        if finding.answer is not Answer.YES:
+            return finding
+        finding = self._add_uncompared(finding)
+        return replace(finding, untested=self._describe_untested(finding))
+
+    def _describe_untested(self, finding: Finding) -> str:
+        """Name the models that a person must accept: those without an answer, and those not compared."""
+        extra, conversation = self.extra, self.conversation
+        gaps = {
+            model: f"not tested ({extra.obstacles.get(model) or self._why_unanswered(model)})"
+            for model in (*extra.added, *self.models)
+            if model not in self.answered and model not in extra.answered and not is_remote(model)
+        }
+        # Without a stable, or with other weights, sound answers are all that can be asked for.
+        has_baseline = not conversation.listed[0].is_stand_in and not conversation.has_other_weights
+        for model, why in finding.uncompared if has_baseline and self.probe.compare_answers else ():
+            if not is_remote(model):
+                gaps.setdefault(model, f"not compared ({why})")
+        by_gap: dict[str, list[str]] = {}
+        for model, gap in gaps.items():
+            by_gap.setdefault(gap, []).append(excerpt(model))
+        return "; ".join(f"{first_few(names)} {gap}" for gap, names in by_gap.items())
 
     def _summarize_answers(self) -> Finding:
         return self.comparer.report(self._describe_reading(), self.answered)
@@ -308,7 +329,7 @@ class Examination:
             return "stable has not loaded it"
         if self.conversation.new_name(model) in candidate.unloaded:
             return "the candidate has not loaded it"
-        is_beyond = self.models.index(model) >= MAX_MODELS
+        is_beyond = model in self.models[MAX_MODELS:]
         return "too many models" if is_beyond else "it answers no request to chat, complete, embed or rerank"
 
     def _summarize(self, requests: int) -> str:

@@ -41,6 +41,10 @@ _REMOTE_TAGS = (":cloud", "-cloud")
 """Ollama passes requests for such a model on to a paid service."""
 
 
+def is_remote(model: str) -> bool:
+    return model.endswith(_REMOTE_TAGS)
+
+
 def choose_compared(conversation: Conversation, models: Sequence[str]) -> list[str]:
     """Return the models that both revisions answer: those that clients use, or else one that may chat."""
     stable, candidate = conversation.listed
@@ -49,9 +53,7 @@ def choose_compared(conversation: Conversation, models: Sequence[str]) -> list[s
         return [model for model in in_use if conversation.new_name(model) not in candidate.unloaded]
     if not stable.models or (conversation.circumstances.has_users and candidate.unloaded):
         in_use = [model for model in models if conversation.new_name(model) not in candidate.unloaded]
-    return in_use or [
-        min(models, key=lambda name: (name.endswith(_REMOTE_TAGS), bool(_VECTOR_NAME.search(name))))
-    ]
+    return in_use or [min(models, key=lambda name: (is_remote(name), bool(_VECTOR_NAME.search(name))))]
 
 
 @dataclass(slots=True)
@@ -102,7 +104,7 @@ class ExtraModels:
         is_urgent = stable.is_recorded and model not in self.added
         if index >= MAX_MODELS or self.seconds > (_MAX_SECONDS_IN_DOWNTIME if is_urgent else _MAX_SECONDS):
             return _NO_TIME
-        if model.endswith(_REMOTE_TAGS):
+        if is_remote(model):
             return "served elsewhere"
         if self.conversation.new_name(model) not in candidate.unloaded:
             return ""

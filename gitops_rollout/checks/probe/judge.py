@@ -23,6 +23,7 @@ from gitops_rollout.checks.probe.replies import Reply, excerpt
 from gitops_rollout.checks.probe.stages import OnStage, Stage
 from gitops_rollout.planner.state.facts import Answer, Finding
 
+_ONLY_LISTS = "only the lists of models were compared, because its decode pods need a prefill pod to answer"
 MIN_KEY_LENGTH = 8
 """A shorter API key may be part of a model's name or of an answer by chance."""
 
@@ -75,7 +76,8 @@ def _probe(
             else Judgement(Outcome.PASSED, listing.pair)
         )
     if may_be_loading and listing.outcome is Outcome.FAILED and _looks_unloaded(candidate):
-        return Finding(Answer.UNKNOWN, f"{listing.reason}; it may still be loading. Add a readinessProbe")
+        reason = f"{listing.reason}; it may still be loading. Add a readinessProbe"
+        return Finding(Answer.UNKNOWN, reason, is_measuring=True)
     if listing.outcome is not Outcome.PASSED:
         finding = conclude_probe(probe, listing, choose_remedies(probe).no_list)
         return replace(finding, fails_most_requests=listing.never_served)
@@ -84,7 +86,7 @@ def _probe(
     if not models:
         return Finding(Answer.UNKNOWN, "no model is listed that ignoredModels leaves to be tested")
     if lists_only:
-        return Finding(Answer.YES, summarize_models(models, (), 0, {}))
+        return Finding(Answer.YES, summarize_models(models, (), 0, {}), untested=_ONLY_LISTS)
     if not stable.models:
         conversation = replace(conversation, send=lambda old, new: send(replace(old, is_skipped=True), new))
     unlisted = lost_models(probe, listing.pair)

@@ -20,7 +20,7 @@ from gitops_rollout.planner.state.stable_answers import StableAnswers
 
 OUT_OF_TIME = Finding(Answer.UNKNOWN, f"it takes over {MAX_SECONDS // 60} minutes; send fewer requests")
 _ONLY_PROXY = Finding(
-    Answer.YES,
+    Answer.UNKNOWN,
     "no model was tested: its proxy asks for a login, and the engine takes no other connection. "
     "Name a key under cluster.probeKeys in the settings",
 )
@@ -35,7 +35,7 @@ def record_stable(
         blank = replace(blank, openPorts=_list_open_ports(client, client.candidate))
         target = _avoid_login(client, client.candidate)
         if target is None:
-            return blank
+            return _ONLY_PROXY
         recorder = Recorder(replace(client, candidate=target).send)
         result = run_probe(
             probe,
@@ -51,7 +51,9 @@ def record_stable(
     if result.answer is Answer.YES or recorder.is_stable_broken:
         return recorder.fill(blank, probe, client.key)
     reason = client.mask(f"before stable stops: {result.description}")
-    return Finding(Answer.UNKNOWN, reason, fails_on_logprobs=result.fails_on_logprobs)
+    return Finding(
+        Answer.UNKNOWN, reason, is_measuring=result.is_measuring, fails_on_logprobs=result.fails_on_logprobs
+    )
 
 
 def probe_candidate(  # noqa: PLR0913  # half are keywords
@@ -79,7 +81,8 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
     except RateLimited as error:
         result = Finding(Answer.UNKNOWN, str(error))
     alone = "" if client.stable or answers else " (stable has no Ready pod, so only the candidate was called)"
-    return replace(result, description=client.mask(result.description + alone))
+    description = client.mask(result.description + alone)
+    return replace(result, description=description, untested=client.mask(result.untested))
 
 
 def _check_ports(client: PodClient, answers: StableAnswers | None, *, may_be_loading: bool) -> Finding | None:
@@ -92,7 +95,9 @@ def _check_ports(client: PodClient, answers: StableAnswers | None, *, may_be_loa
     for port in others:
         if port.name in open_ports and (found := check_port(port, partial(_call_port, client, candidate))):
             remark = "it may still be loading. Add a readinessProbe"
-            return Finding(Answer.UNKNOWN, f"{found}; {remark}") if may_be_loading else found
+            return (
+                Finding(Answer.UNKNOWN, f"{found}; {remark}", is_measuring=True) if may_be_loading else found
+            )
     return None
 
 

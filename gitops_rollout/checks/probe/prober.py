@@ -156,7 +156,7 @@ class Prober:
             except (NoTarget, CredentialsRefused) as error:
                 if isinstance(error, SharedFrontend) and everything_approved(finder.kind, state):
                     continue  # stable's workers are about to stop
-                results[name] = _end_long_outage(Finding(Answer.UNKNOWN, str(error)), name, inputs, state)
+                results[name] = Finding(Answer.UNKNOWN, str(error))
         unfinished = (name for name, run in runs.items() if run.is_sound and not run.finished.is_set())
         if sound := tuple(name for name in unfinished if _is_running(runs[name].target, finder)):
             inputs = replace(inputs, sound_probes=sound)
@@ -249,11 +249,7 @@ class Prober:
                         circumstances=circumstances,
                     )
                     run.is_unconfirmed = is_young and result.answer is Answer.NO
-                    run.result = (
-                        _await_confirmation(result, inputs)
-                        if run.is_unconfirmed
-                        else _end_long_outage(result, name, inputs, state)
-                    )
+                    run.result = _await_confirmation(result, inputs) if run.is_unconfirmed else result
             except Exception:  # a bug must be logged, and must not leave the probe running for ever
                 log.exception("%s: unexpected error in its probe; please report it", inputs.key)
             pause = RETRY_SECONDS[min(turn, len(RETRY_SECONDS) - 1)]
@@ -331,17 +327,8 @@ def _is_young(name: str, inputs: PlanInput, finder: TargetFinder, *, may_be_load
 
 def _await_confirmation(failure: Finding, inputs: PlanInput) -> Finding:
     reason = f"{failure.description}; the pod has only just started, so a later run will confirm this"
-    return Finding(Answer.UNKNOWN, reason, since=format_timestamp(inputs.now), samples=failure.samples)
-
-
-def _end_long_outage(result: Finding, name: str, inputs: PlanInput, state: State) -> Finding:
-    """Fail a probe that is unknown again after the deadline, if nothing serves while it holds the traffic."""
-    is_outage = state.stops_stable_first and state.has_route and state.is_in_downtime
-    is_repeated = undecided_result(state, name) is not None
-    if result.answer is Answer.UNKNOWN and is_outage and is_repeated and _is_overdue(inputs, state):
-        reason = f"undecided at the progress deadline: {result.description}"
-        return Finding(Answer.NO, reason, samples=result.samples)
-    return result
+    now = format_timestamp(inputs.now)
+    return Finding(Answer.UNKNOWN, reason, since=now, is_measuring=True, samples=failure.samples)
 
 
 def _read_pods(inputs: PlanInput, published: PublishedState, list_pods: ListPods) -> TargetFinder | None:

@@ -206,6 +206,8 @@ def _describe(
         version += f" with {quote(setting)}"
     subject = f"{version} of {in_pipeline(f'{key.namespace}/{key.name}', rollout.pipeline)}"
     room, _, blocked_pod = trouble
+    if after is not None and after.postponed is not None and after.is_unjudged:
+        return _Update(replace(rollout, text=wording.describe_unjudged(after.postponed.message, subject)))
     if attempt.is_postponed or (room is not None and after is None and blocked_pod is None):
         return _Update(replace(rollout, text=wording.describe_wait(room, subject) if room else rollout.text))
     if after is not None:

@@ -93,6 +93,11 @@ def describe_shortage(room: RoomWait) -> str:
     return f"{room.shortage}: {quote(room.message, MAX_MESSAGE)}. {room.remedy[0].upper()}{room.remedy[1:]}."
 
 
+def describe_unjudged(reason: str, subject: str) -> str:
+    status = f"**Postponed:** {subject} has not failed, but could not be judged: {quote(reason, MAX_MESSAGE)}"
+    return f"{status}. Stable takes over, and a new gate offers it again."
+
+
 def describe_wait(room: RoomWait, subject: str) -> str:
     status = f"**{_WAIT_LABELS[room.stage]}:** {subject} has not failed, and waits for {room.awaited}"
     return f"{status}; {describe_shortage(room)} To stop it, comment `/rollout abort`."

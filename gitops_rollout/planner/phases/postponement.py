@@ -1,6 +1,6 @@
 """Keep the record of a postponed rollout, hold its next step, and explain its wait for room.
 
-`observation/waiting_for_room.py` decides when a rollout is postponed.
+`observation/waiting_for_room.py` and `observation/unjudged.py` decide when a rollout is postponed.
 """
 
 from dataclasses import replace
@@ -45,10 +45,7 @@ def _is_obsolete(record: Postponement, state: State, presence: Presence) -> bool
 
 def _carry_approvals(builder: PlanBuilder, record: Postponement) -> PlanBuilder:
     """Approve the current attempt as far as the postponed one was approved."""
-    builder = builder.renew_approval() if record.steps else builder.require_merge()
-    changed = builder.state.changedAnswers
-    if record.steps and changed is not None and changed.revision == record.revision:
-        builder = builder.with_state(changedAnswers=replace(changed, attempt=builder.state.attempt))
+    builder = builder.with_state(rewound=None) if record.steps else builder.require_merge()
     approved_once = None
     if record.once:
         approved_once = RolloutApproval(builder.state.attempt, record.revision, record.policy)
@@ -86,6 +83,9 @@ def note_wait(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder:
     """Note that the candidate's pods wait for room, or were withdrawn for lack of it."""
     state = builder.state
     record = state.postponed
+    if record is not None and state.is_unjudged:
+        message = f"{record.revision} is postponed, because it could not be judged: {record.message}"
+        return builder if state.offered else builder.note("CHECK_INCONCLUSIVE", message)
     if record is not None and state.is_postponed:
         room = _describe_room(record.gpus)
         message = f"{record.revision} is postponed, because it found no {room}: {record.message}"

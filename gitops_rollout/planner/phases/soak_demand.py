@@ -16,7 +16,7 @@ from gitops_rollout.planner.state.clocks import soak_ends_at
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
 from gitops_rollout.planner.state.inputs import PlanInput
-from gitops_rollout.planner.state.metric_window import metric_checks, needed_soak_seconds
+from gitops_rollout.planner.state.metric_window import is_left_to_person, metric_checks, needed_soak_seconds
 from gitops_rollout.planner.state.router_state import is_router_change, is_stable_unbound
 from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.strategies import graphs
@@ -74,6 +74,16 @@ def list_check_facts(step: Step) -> list[Fact]:
     return [Fact(FactType.PASSED, check.name) for check in metric_checks(step)]
 
 
+def list_unpassed_facts(inputs: PlanInput, builder: PlanBuilder, step: Step) -> tuple[Fact, ...]:
+    """Return the step's metric checks that have failed, or whose result is still awaited."""
+    observation = inputs.observation
+    return tuple(
+        fact
+        for fact in observation.missing(tuple(list_check_facts(step)))
+        if not is_left_to_person(builder.state, fact.subject, observation.findings.get(fact))
+    )
+
+
 def _is_exempt(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
     kind = inputs.kind
     state = builder.state
@@ -100,9 +110,7 @@ def _is_in_doubt(inputs: PlanInput, builder: PlanBuilder, step: Step) -> bool:
         return True
     if not inputs.observation.answers:
         return False  # the pass has just committed, so the gate waits for the cluster anyway
-    undecided = map(
-        inputs.observation.findings.get, inputs.observation.missing(tuple(list_check_facts(step)))
-    )
+    undecided = map(inputs.observation.findings.get, list_unpassed_facts(inputs, builder, step))
     return not all(finding and finding.is_measuring for finding in undecided)
 
 

@@ -29,6 +29,7 @@ from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, ApprovalLoss
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.facts import LIVE, UNCONTESTED, Answer, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inconclusive import Inconclusive, describe_inconclusive
 from gitops_rollout.planner.state.inputs import CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.strategies import graphs
@@ -71,7 +72,6 @@ _ROLLBACK_RUNNING = Problem(
 )
 _OBJECTIONS = {
     ApprovalLoss.ROLLBACK_RUNNING: _ROLLBACK_RUNNING,
-    ApprovalLoss.ANSWERS_CHANGED: _ANSWERS_CHANGED,
     ApprovalLoss.CLIENTS_AFFECTED: _CLIENTS_AFFECTED,
     ApprovalLoss.COMMITS_LOST: _COMMITS_LOST,
     ApprovalLoss.OUTAGE: _OUTAGE_NOT_REPEATED,
@@ -125,7 +125,9 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
         return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
     if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
-    loss = builder.approvals.loss if promotion.is_rollout_gate(gate) else None
+    approvals = builder.approvals
+    loss = approvals.loss if gate.step == gates.COMPLETE else approvals.loss_before_end
+    loss = loss if promotion.is_rollout_gate(gate) else None
     objection = inputs.desired.objection if loss is None else _describe_loss(state, loss)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:
@@ -135,6 +137,8 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
 
 
 def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
+    if loss is ApprovalLoss.INCONCLUSIVE:
+        return _describe_inconclusive(state)
     if loss is not ApprovalLoss.VETOED or state.vetoedOffer is None:
         return _OBJECTIONS[loss]
     message = (
@@ -142,6 +146,14 @@ def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
         "fixes that fault"
     )
     return Problem(code=VALUES_REJECTED, message=message)
+
+
+def _describe_inconclusive(state: State) -> Problem:
+    records = state.approvals.unaccepted
+    if all(record.cause is Inconclusive.CHANGED_ANSWERS for record in records):
+        return _ANSWERS_CHANGED
+    message = f"{describe_inconclusive(records)}. Merge the gate to go on without a full verdict, or abort"
+    return Problem(code="CHECK_INCONCLUSIVE", message=message)
 
 
 def _find_cleanup_harm(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Problem | None:
@@ -167,7 +179,8 @@ def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pla
         return builder
     if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:
         return builder.with_state(approvedOnce=None)
-    return builder.revoke_approvals().require_merge().with_state(changedVectors=None, changedAnswers=None)
+    builder = builder.revoke_approvals().mark_inconclusive(accepted=False)
+    return builder.require_merge().with_state(changedVectors=None)
 
 
 def _find_authorities(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> frozenset[Authority]:

@@ -10,8 +10,8 @@ The other modules each cover one part of the state:
 - Progress: `phase`, `abort`, `approvals`, `origin` (the source commits), `pipeline_order` and `retention`.
 - People's decisions against a change: `veto`. An abort that Git lacks: `emergency_stop`.
 - Time: `clocks`, `timestamps` and `time_limits`.
-- Checks: `external_checks`, `check_verdict`, `metric_window`, `metric_subjects` and `quiet_steps` (steps with
-  too little traffic).
+- Checks: `external_checks`, `check_verdict`, `metric_window`, `metric_subjects`, `quiet_steps` (steps with
+  too little traffic) and `inconclusive` (checks that a person must decide).
 - The probe: `stable_answers` and `load_test_record`.
 - Replica counts: `autoscaling` and `planned_counts` (Dynamo's planner). `ready_replicas` and `live_groups`
   convert units.

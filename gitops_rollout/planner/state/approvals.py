@@ -1,7 +1,7 @@
 """Everything that people have approved for the current attempt.
 
-The rollout file stores this in six places, each with its own way to expire. Only `Approvals` reads them, and
-`PlanBuilder` has a named method for each change.
+The rollout file stores this in seven places, each with its own way to expire. Only `Approvals` reads them,
+and `PlanBuilder` has a named method for each change.
 """
 
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from enum import Enum, auto
 from typing import Protocol
 
 from gitops_rollout.api.json_values import Object
-from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inconclusive import InconclusiveCheck
 from gitops_rollout.planner.state.postponement import Postponement
 from gitops_rollout.planner.state.veto import VetoedOffer
 
@@ -89,13 +89,13 @@ class _State(Protocol):
     @property
     def changedVectors(self) -> int | None: ...  # noqa: N802
     @property
-    def changedAnswers(self) -> CheckVerdict | None: ...  # noqa: N802
+    def inconclusive(self) -> tuple[InconclusiveCheck, ...]: ...
     @property
     def affectsClients(self) -> str | None: ...  # noqa: N802
     @property
     def brokenStable(self) -> bool: ...  # noqa: N802
     @property
-    def runs_without_stable(self) -> bool: ...
+    def must_not_wait(self) -> bool: ...
     @property
     def vetoedOffer(self) -> VetoedOffer | None: ...  # noqa: N802
     @property
@@ -111,7 +111,8 @@ class ApprovalLoss(Enum):
     VECTORS_CHANGED = auto()
     """Nobody who approved it knew that stored indexes must be rebuilt."""
     CLIENTS_AFFECTED = auto()
-    ANSWERS_CHANGED = auto()
+    INCONCLUSIVE = auto()
+    """A check is left to a person: see `Approvals.unaccepted`."""
     VETOED = auto()
     ROLLBACK_RUNNING = auto()
     """It would replace a restored revision that is loading. Only a person knows whether that saves time."""
@@ -166,18 +167,25 @@ class Approvals:
         return self.state.immediate == self.state.attempt
 
     @property
-    def has_changed_answers(self) -> bool:
-        verdict = self.state.changedAnswers
-        return verdict is not None and verdict.attempt == self.state.attempt
+    def unaccepted(self) -> tuple[InconclusiveCheck, ...]:
+        """Return the inconclusive checks that the next merge accepts."""
+        offered = self.state.offered
+        return tuple(
+            each for each in self.state.inconclusive if each.revision == offered and not each.accepted
+        )
+
+    @property
+    def loss_before_end(self) -> ApprovalLoss | None:
+        """Return the loss that applies to the gates before `complete`. No doubt prolongs an outage."""
+        loss = self.loss
+        return None if loss is ApprovalLoss.INCONCLUSIVE and self.state.must_not_wait else loss
 
     @property
     def loss(self) -> ApprovalLoss | None:
         if self.state.rewound != self.state.attempt:
-            return self._missing_consent
+            return self._missing_consent or (ApprovalLoss.INCONCLUSIVE if self.unaccepted else None)
         if self.state.changedVectors == self.state.attempt:
             return ApprovalLoss.VECTORS_CHANGED
-        if self.has_changed_answers and not self.state.runs_without_stable:
-            return ApprovalLoss.ANSWERS_CHANGED
         record = self.state.postponed
         return ApprovalLoss.OUTAGE if record and record.causedOutage else ApprovalLoss.COMMITS_LOST
 

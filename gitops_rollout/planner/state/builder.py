@@ -1,5 +1,6 @@
 """The immutable builder that the planning phases pass from one to the next."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, Unpack
 
@@ -11,6 +12,7 @@ from gitops_rollout.planner.state import approvals, model
 from gitops_rollout.planner.state.approvals import Approval, Approvals
 from gitops_rollout.planner.state.autoscaling import Autoscaling
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
+from gitops_rollout.planner.state.inconclusive import Inconclusive, InconclusiveCheck
 from gitops_rollout.planner.state.inherited import NOTHING_INHERITED, Inherited
 from gitops_rollout.planner.state.kept_fields import KeptField
 from gitops_rollout.planner.state.load_test_record import LoadTest
@@ -112,24 +114,41 @@ class PlanBuilder:
             return self
         return self.require_merge().with_state(changedVectors=attempt)
 
-    def report_changed_answers(self, verdict: CheckVerdict) -> PlanBuilder:
-        """Ask a person to accept changed answers, once in an attempt, unless only the candidate can serve."""
-        if self.approvals.has_changed_answers:
+    def add_inconclusive(
+        self, check: str, cause: Inconclusive, reason: str, *, step: str = ""
+    ) -> PlanBuilder:
+        """Leave a check to a person, unless that was done before. A new reason would rewrite the gate."""
+        state = self.state
+        record = InconclusiveCheck(check, state.offered or "", cause, reason, step)
+        if any(other.subject == record.subject for other in state.inconclusive):
             return self
-        builder = self.with_state(changedAnswers=verdict)
-        builder = builder.note("ANSWERS_CHANGED", f"{verdict.check}: {verdict.reason}")
-        return builder if self.state.runs_without_stable else builder.require_merge()
+        kept = (other for other in state.inconclusive if other.revision in (state.offered, state.candidate))
+        return self.with_state(inconclusive=(*kept, record))
+
+    def drop_inconclusive(self, is_settled: Callable[[InconclusiveCheck], bool]) -> PlanBuilder:
+        """Withdraw the requests for a merge that are no longer needed. Accepted checks stay accepted."""
+        settled = [*filter(is_settled, self.approvals.unaccepted)]
+        return self.with_state(
+            inconclusive=tuple(each for each in self.state.inconclusive if each not in settled)
+        )
+
+    def mark_inconclusive(self, *, accepted: bool) -> PlanBuilder:
+        """Accept the offered revision's inconclusive checks, or take that back."""
+        records = (
+            replace(record, accepted=accepted) if record.revision == self.state.offered else record
+            for record in self.state.inconclusive
+        )
+        return self.with_state(inconclusive=tuple(records))
 
     def renew_approval(self) -> PlanBuilder:
-        """End `require_merge`."""
-        return self.with_state(rewound=None)
+        """Record a person's merge or `promote`: it ends `require_merge`, and accepts inconclusive checks."""
+        return self.with_state(rewound=None).mark_inconclusive(accepted=True)
 
     def clear_rollout(self) -> PlanBuilder:
         """Clear the candidate, its published step, its approval and its soak, for `causes.end_rollout`."""
         # Keep the results of external checks if the revision was rejected, so that reports can show them.
         verdicts = self.state.verdicts if self.state.rejected is not None else ()
-        is_unreviewed = self.approvals.has_changed_answers and self.state.runs_without_stable
-        keeps_answers = is_unreviewed if self.rolling_out else self.state.is_postponed
+        is_continued = self.rolling_back and self.state.is_postponed
         ended = self.with_state(
             published=Published(),
             candidate=None,
@@ -143,7 +162,7 @@ class PlanBuilder:
             approvedOnce=None,
             rewound=None,
             changedVectors=None,
-            changedAnswers=self.state.changedAnswers if keeps_answers else None,
+            inconclusive=self.state.inconclusive if is_continued else (),
             affectsClients=None,
             vetoedOffer=None,
             waking=None,
@@ -246,7 +265,7 @@ class _StateChanges(TypedDict, total=False):
     approvedOnce: approvals.RolloutApproval | None
     rewound: int | None
     changedVectors: int | None
-    changedAnswers: CheckVerdict | None
+    inconclusive: tuple[InconclusiveCheck, ...]
     formerSizes: bool
     postponed: Postponement | None
     deadlines: dict[str, int]

@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
 
+from gitops_rollout.planner.state.inconclusive import Inconclusive
+
 _LINK_LENGTH, _TEXT_LENGTH = 1000, 180
 
 
@@ -30,6 +32,10 @@ class CheckVerdict:
     """Whether the probe found the candidate's embeddings not comparable with stable's."""
     failsOnLogprobs: bool = False  # noqa: N815
     """For an undecided probe: a request for log-probabilities has ended an engine, so no run repeats it."""
+    since: str = ""
+    """For an undecided probe: since when an obstacle has kept it from a verdict."""
+    inconclusive: Inconclusive | None = None
+    """For an undecided probe: set once it is left to a person."""
 
     @property
     def result(self) -> str:

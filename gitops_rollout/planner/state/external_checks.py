@@ -25,6 +25,7 @@ from gitops_rollout.planner.state import gate as gates
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
 from gitops_rollout.planner.state.facts import ACCEPTED, LIVE, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inconclusive import InconclusiveCheck
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
@@ -39,7 +40,7 @@ class CheckState(StrEnum):
     """Both are published, and the cluster does not show them yet."""
     READY = "ready"
     UNKNOWN = "unknown"
-    """A probe has run without reaching a verdict, and is repeated."""
+    """A probe has run without reaching a verdict. It is repeated until a person goes on without one."""
     PASSED = "passed"
     FAILED = "failed"
     SKIPPED = "skipped"
@@ -98,11 +99,10 @@ def external_checks(
                 is_probe=recorded.check in _probe_names(state.accepted.parsed_policy.steps),
             )
             for recorded in rejected
-            or filter(None, [state.unreviewed_answers if state.candidate is None else None])
         )
     route = state.routed.route if state.routed is not None else None
     header = route.header if route is not None and state.published.header and _is_rolling_out(state) else None
-    due = {*blocking_checks(state, gate), *_reachable_checks(state), *reached_probes(state)}
+    due = {*_list_unpassed(state, gate), *_reachable_checks(state), *reached_probes(state)}
     starting = any(_concerns_candidate(state, fact) for fact in unproven)
     checks = []
     for name in _external_check_names(_steps(state)):
@@ -125,9 +125,24 @@ def _as_probe(state: State, check: ExternalCheck) -> ExternalCheck:
 
 
 def undecided_result(state: State, name: str) -> CheckVerdict | None:
-    """Return a probe's latest unknown result in this attempt."""
-    key = (name, state.attempt)
-    return next((found for found in state.undecided if (found.check, found.attempt) == key), None)
+    """Return a probe's latest unknown result in this attempt: for stable, until there is a candidate."""
+    key = (name, state.attempt, state.candidate or state.stable)
+    return next(
+        (found for found in state.undecided if (found.check, found.attempt, found.revision) == key), None
+    )
+
+
+def find_inconclusive(state: State, name: str) -> InconclusiveCheck | None:
+    """Return the record of a probe that has no verdict, and is left to a person."""
+    found = undecided_result(state, name) if verdict_of(state, name) is None else None
+    subject = (name, state.offered, found and found.inconclusive, "")
+    return next((record for record in state.inconclusive if record.subject == subject), None)
+
+
+def _is_given_up(state: State, name: str) -> bool:
+    """Return whether a person has agreed to go on without a probe's verdict, so that it is not repeated."""
+    record = find_inconclusive(state, name)
+    return record is not None and record.accepted
 
 
 def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, Probe]:
@@ -141,7 +156,8 @@ def due_probes(state: State, find_gate: Callable[[], Gate | None]) -> dict[str, 
         names = tuple(name for name in names if name not in recorded)
     else:
         return {}
-    checks = (definition_of(state, name) for name in names if verdict_of(state, name) is None)
+    due = (name for name in names if verdict_of(state, name) is None and not _is_given_up(state, name))
+    checks = (definition_of(state, name) for name in due)
     return {check.name: check.probe for check in checks if check is not None and check.probe is not None}
 
 
@@ -153,7 +169,9 @@ def passed_probes(state: State) -> list[CheckVerdict]:
 
 def has_probe(state: State) -> bool:
     """Return whether a probe applies to the current step, and gets answers or has yet to run."""
-    verdicts = (verdict_of(state, name) for name in reached_probes(state))
+    verdicts = (
+        verdict_of(state, name) for name in reached_probes(state) if not find_inconclusive(state, name)
+    )
     return any(verdict is None or verdict.answered for verdict in verdicts)
 
 
@@ -191,7 +209,7 @@ def definition_of(state: State, name: str) -> Check | None:
 
 def blocking_checks(state: State, gate: Gate | None) -> tuple[str, ...]:
     """Return the external checks that must pass before a gate may be opened or taken."""
-    names = _list_unpassed(state, gate)
+    names = tuple(name for name in _list_unpassed(state, gate) if not find_inconclusive(state, name))
     if gate is None or gate.weight is None:
         return names
     return tuple(name for name in names if not _allows_early_traffic(state, name))
@@ -231,12 +249,9 @@ def checks_blocking_weight(state: State, step_name: str) -> tuple[str, ...]:
     """
     steps = _steps_up_to(state, step_name)
     before_traffic = [check.name for step in steps for check in step.checks if check.before_traffic]
+    earlier = _external_check_names(step for step in steps if step.traffic != steps[-1].traffic)
     return _not_passed(
-        state,
-        [
-            *before_traffic,
-            *_external_check_names(step for step in steps if step.traffic != steps[-1].traffic),
-        ],
+        state, (name for name in (*before_traffic, *earlier) if not find_inconclusive(state, name))
     )
 
 

@@ -13,6 +13,7 @@ from enum import IntEnum, StrEnum
 from gitops_rollout.api.workload import Thresholds
 from gitops_rollout.planner.state.autoscaling import LiveScale
 from gitops_rollout.planner.state.emergency_stop import EmergencyStop
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.model import Crash
 from gitops_rollout.planner.state.planned_counts import LiveCount
@@ -128,7 +129,7 @@ class Finding:
     fix_command: str = ""
     """A command that removes the obstacle, for when it does not go by itself."""
     is_measuring: bool = field(default=False, compare=False)
-    """Whether an undecided metric check only needs more time. Otherwise it lacks data."""
+    """Whether an undecided check only needs more time. Otherwise it lacks data, or access to the pods."""
     has_timed_out: bool = field(default=False, compare=False)
     """Whether an undecided metric check has had all the time that it gets, while Prometheus worked."""
     has_arrivals: bool = False
@@ -164,6 +165,12 @@ class Finding:
     """Stable's models whose answers the probe has not compared, each with the reason."""
     is_forbidden: bool = field(default=False, kw_only=True, compare=False)
     """Whether the answer is unknown because the account lacks a permission."""
+    is_outage: bool = field(default=False, kw_only=True, compare=False)
+    """Whether a metric check is undecided because Prometheus does not answer."""
+    inconclusive: Inconclusive | None = field(default=None, kw_only=True)
+    """Set if more time will not decide a metric check."""
+    untested: str = field(default="", kw_only=True, compare=False)
+    """The part that a passed probe has left out, and why."""
 
     def with_uncompared(self, model: str, reason: str) -> Finding:
         return replace(self, uncompared=(*self.uncompared, (model, reason)))

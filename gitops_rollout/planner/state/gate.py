@@ -286,7 +286,7 @@ def changes_counts(kind: Kind, state: State, running: str) -> bool:
 
 def is_automatic(kind: Kind, state: State, gate: Gate) -> bool:
     """Return whether a gate needs no approval because its step has `gate: Automatic`."""
-    return state.approvals.loss is None and gate_mode(kind, state, gate) is GateMode.AUTOMATIC
+    return state.approvals.loss_before_end is None and gate_mode(kind, state, gate) is GateMode.AUTOMATIC
 
 
 def is_preapproved(kind: Kind, state: State, gate: Gate) -> bool:

@@ -294,6 +294,9 @@ class PlanInput:
     """Returns the controls that came with the source's pods, without the scaling since a given commit."""
     stop: EmergencyStop | None = None
     """An emergency stop that this plan has to record."""
+    has_prometheus: bool = True
+    missing_metrics: Mapping[str, str] | None = None
+    """Before a candidate starts: why metric checks will have no data, by name. None if that is unknown."""
 
     def find_change(self) -> str:
         """Return the commit that made the source's revision; empty if it is unknown."""

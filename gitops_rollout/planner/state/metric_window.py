@@ -13,8 +13,15 @@ from gitops_rollout.api.policy.policy import Proof, Step
 from gitops_rollout.api.policy.soak import SHORTEST_AUTO_SECONDS
 from gitops_rollout.api.workload import WorkloadKey
 from gitops_rollout.planner.state.clocks import step_started
-from gitops_rollout.planner.state.external_checks import has_probe, reached_probes, verdict_of
-from gitops_rollout.planner.state.gate import current_step, everything_approved
+from gitops_rollout.planner.state.external_checks import (
+    find_inconclusive,
+    has_probe,
+    reached_probes,
+    verdict_of,
+)
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.gate import current_step, everything_approved, rollout_steps
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.metric_subjects import subject_of
 from gitops_rollout.planner.state.model import State
@@ -111,6 +118,8 @@ class Soak:
     """When the candidate first served a step of this rollout."""
     test_requests: int = 0
     """The size of the load test that the candidate has passed."""
+    is_observed: bool = True
+    """The cluster has shown that the candidate serves. Otherwise `ready` is the time of the merge."""
 
     def warmup_ends_at(self, check: Check) -> int:
         """Return when the warm-up ends."""
@@ -182,6 +191,7 @@ def current_soak(kind: Kind, key: WorkloadKey, history: History, state: State, n
         is_last=is_last_soak(kind, state),
         first_soak=_seconds(state.health.firstSoak) if state.health and state.health.firstSoak else None,
         test_requests=state.test_requests,
+        is_observed=state.accepted.parsed_policy.proof is Proof.CLUSTER,
         was_extended=any(
             quiet.step == state.published.step and quiet.soak != soak_start
             for quiet in state.current_quiet_steps
@@ -217,7 +227,7 @@ def probe_spans(state: State) -> tuple[tuple[int, int], ...]:
         verdict = verdict_of(state, name)
         if verdict is not None and verdict.at:
             spans.append((_seconds(verdict.at) - _USUAL_PROBE, _seconds(verdict.at) + _SCRAPE_DELAY))
-        elif not state.current_quiet_steps:
+        elif not state.current_quiet_steps and not find_inconclusive(state, name):
             ready = _seconds(state.since.proven or state.since.changed)
             spans.append((ready - _USUAL_PROBE, ready + _LONGEST_PROBE))
     for quiet in state.current_quiet_steps:
@@ -241,6 +251,23 @@ def _seconds(timestamp: str) -> int:
 def metric_checks(step: Step) -> tuple[Check, ...]:
     """Return the checks of a step that Prometheus answers."""
     return tuple(check for check in step.checks if not check.external)
+
+
+def rollout_metric_checks(kind: Kind, state: State) -> tuple[Check, ...]:
+    """Return the metric checks of all steps of the rollout, one for each name."""
+    steps = rollout_steps(kind, state)
+    return tuple({check.name: check for step in steps for check in metric_checks(step)}.values())
+
+
+def is_left_to_person(state: State, name: str, finding: Finding | None) -> bool:
+    """Return whether a metric check is undecided for a cause that a merge has accepted, or will accept."""
+    if finding is None or finding.answer is not Answer.UNKNOWN:
+        return False
+    cause = finding.inconclusive or (
+        Inconclusive.SUSPECTED_FAULT if finding.is_measuring else Inconclusive.NO_VERDICT
+    )
+    subjects = [(name, state.offered, cause, step) for step in ("", state.published.step)]
+    return any(record.subject in subjects for record in state.inconclusive)
 
 
 def soak_seconds(step: Step, proof: Proof) -> int:

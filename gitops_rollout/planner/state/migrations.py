@@ -9,6 +9,7 @@ from dataclasses import asdict
 from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.short_form import SHORT_POLICY
 from gitops_rollout.planner.state.format_version import FORMAT, RENDERER
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inherited import Inherited
 from gitops_rollout.workloads.values import without
 
@@ -44,7 +45,7 @@ def migrate(stored: Object, number: int) -> Object:
         state = {**state, "formerSizes": True}
     if number < 8:
         state = without(state, ("adopted",))  # this key was always null
-        state = _expand_policy(state)
+        state = _convert_changed_answers(_expand_policy(state))
     return {**state, "inherited": asdict(_list_inherited_rules(number))}
 
 
@@ -55,6 +56,25 @@ def _expand_policy(state: Object) -> Object:
     if not isinstance(policy, dict):
         return state  # validation refuses it
     return {**state, "accepted": {**accepted, "policy": SHORT_POLICY.expand(policy)}}
+
+
+def _convert_changed_answers(state: Object) -> Object:
+    """Changed answers had a field of their own, and asked for their merge through `rewound`."""
+    verdict = mapping(state.get("changedAnswers"))
+    state = without(state, ("changedAnswers",))
+    attempt = state.get("attempt")
+    if not verdict or verdict.get("attempt") != attempt or verdict.get("revision") != state.get("offered"):
+        return state
+    record: Object = {
+        "check": verdict.get("check"),
+        "revision": verdict.get("revision"),
+        "cause": Inconclusive.CHANGED_ANSWERS.value,
+        "reason": verdict.get("reason", ""),
+        "accepted": state.get("rewound") != attempt,
+    }
+    if state.get("changedVectors") != attempt:
+        state = without(state, ("rewound",))
+    return {**state, "inconclusive": [record]}
 
 
 def _list_inherited_rules(number: int) -> Inherited:

@@ -27,6 +27,7 @@ from gitops_rollout.planner.state.autoscaling import Autoscaling
 from gitops_rollout.planner.state.check_verdict import CheckVerdict
 from gitops_rollout.planner.state.followed_service import SWITCH_WEIGHT, FollowedService
 from gitops_rollout.planner.state.format_version import RENDERER
+from gitops_rollout.planner.state.inconclusive import InconclusiveCheck
 from gitops_rollout.planner.state.inherited import NOTHING_INHERITED, Inherited
 from gitops_rollout.planner.state.kept_fields import KeptField
 from gitops_rollout.planner.state.load_test_record import LoadTest
@@ -432,6 +433,8 @@ class Health:
     """When it first served a step. Its failed requests are added up from here."""
     failedCheck: bool = False  # noqa: N815
     """Whether a metric check has failed without a rollback. Every later round then soaks."""
+    unjudgedSince: str | None = None  # noqa: N815
+    """Set while a metric check lacks data after its soak."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -507,7 +510,7 @@ class State:
     """The steps that passed on low traffic. They are kept once their revision is stable."""
     loadTests: tuple[LoadTest, ...] = field(default=(), kw_only=True)  # noqa: N815
     undecided: tuple[CheckVerdict, ...] = ()
-    """Why probes have reached no verdict yet. Only reports read it."""
+    """Why probes have reached no verdict yet."""
     approvedOnce: RolloutApproval | None = None  # noqa: N815  # a key of the rollout file
     superseded: int | None = None
     """The attempt in which the candidate leaves only because the source has a newer revision."""
@@ -515,8 +518,8 @@ class State:
     """The attempt that needs a merge or `promote`: see `ApprovalLoss`."""
     changedVectors: int | None = None  # noqa: N815
     """The attempt in which a person was asked to accept vectors that are not comparable with stable's."""
-    changedAnswers: CheckVerdict | None = field(default=None, kw_only=True)  # noqa: N815
-    """The probe's result that found answers unlike stable's. It outlasts a rollout with downtime."""
+    inconclusive: tuple[InconclusiveCheck, ...] = ()
+    """The checks that are left to a person. They outlast a postponement."""
     formerSizes: bool = False  # noqa: N815
     """Whether the rollout began under a release for which `maxSurge: 0` could still surge."""
     postponed: Postponement | None = None
@@ -570,12 +573,6 @@ class State:
         """Return whether a check has failed in this attempt, and has not ended it."""
         has_failed = any(not verdict.passed for verdict in self.verdicts if verdict.attempt == self.attempt)
         return has_failed or (self.health is not None and self.health.failedCheck)
-
-    @property
-    def unreviewed_answers(self) -> CheckVerdict | None:
-        """Return the probe's result if stable came with changed answers, and no merge could wait for it."""
-        verdict = self.changedAnswers
-        return verdict if verdict is not None and verdict.revision == self.stable else None
 
     @property
     def is_waking(self) -> bool:
@@ -639,8 +636,13 @@ class State:
 
     @property
     def is_postponed(self) -> bool:
-        """Return whether the rollout has withdrawn pods for lack of room, and has not resumed yet."""
+        """Return whether pods were withdrawn for lack of room or a verdict, and have not returned yet."""
         return self.postponed is not None and self.postponed.queuedAt is not None
+
+    @property
+    def is_unjudged(self) -> bool:
+        """Return whether the rollout is postponed for lack of a verdict."""
+        return self.postponed is not None and self.postponed.unjudged and self.is_postponed
 
     @property
     def lacks_room(self) -> bool:
@@ -667,6 +669,12 @@ class State:
     def runs_without_stable(self) -> bool:
         """Return whether stable's workers are stopped, parked or lost while the new revision starts."""
         return self.stops_stable_first or self.is_waking or self.lostStable
+
+    @property
+    def must_not_wait(self) -> bool:
+        """Return whether nothing serves until the new revision does, so that only `complete` may wait."""
+        is_stable_up = self.candidate is None and not (self.is_waking or self.lostStable or self.brokenStable)
+        return self.runs_without_stable and not is_stable_up
 
     @property
     def is_replacing_load(self) -> bool:
@@ -703,7 +711,7 @@ class State:
 
     @property
     def needs_new_approval(self) -> bool:
-        return self.approvals.loss is not None
+        return self.approvals.loss_before_end is not None
 
     @property
     def rollout_approval(self) -> RolloutApproval:

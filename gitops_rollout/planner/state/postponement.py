@@ -1,4 +1,4 @@
-"""The record of a rollout that has withdrawn its pending pods, and tries again later."""
+"""The record of a rollout that has withdrawn its pods without a rejection, and tries again later."""
 
 from dataclasses import dataclass
 
@@ -37,3 +37,5 @@ class Postponement:
     """Whether nothing served during the wait, so that only a person may start another try."""
     shortage: Shortage | None = None
     """Why the pods had no room. None in the files of earlier releases."""
+    unjudged: bool = False
+    """Whether it lacked a verdict, and not room. `message` then has the checks' reasons."""

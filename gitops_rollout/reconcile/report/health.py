@@ -220,10 +220,10 @@ def _phase(evidence: Evidence) -> Iterator[Diagnosis]:
         yield _awaited_check(report)
     elif reason == Reason.SOAKING and report.gate_from is not None:
         yield Diagnosis(Health.PROGRESSING, "soaking", until=format_timestamp(report.gate_from))
+    elif reason == Reason.ROLLING_BACK and report.state is not None and report.state.is_unjudged:
+        yield Diagnosis(Health.WARNING, "returning to stable, because its checks have no verdict")
     elif reason == Reason.ROLLING_BACK and find_return_cause(report.state) is ReturnCause.REPLACEMENT:
         yield Diagnosis(Health.PROGRESSING, "returning to stable, to make way for a newer revision")
-    elif reason == Reason.STABLE and report.state is not None and report.state.unreviewed_answers:
-        yield Diagnosis(Health.HEALTHY, "serving, but its answers differ from the previous revision's")
     elif reason in DISPLAYS and (health := DISPLAYS[reason].health):
         yield Diagnosis(*health)
     else:
@@ -243,6 +243,8 @@ def _open_gate(report: WorkloadReport, reason: str) -> Iterator[Diagnosis]:
         need = "deletion needs approval" if reason == Reason.WITHDRAWING else "needs approval"
         if report.state is not None and begins_downtime(report.state, report.gate):
             need = "downtime needs approval"
+        elif any(note.code == "CHECK_INCONCLUSIVE" for note in report.doubts):
+            need = "not fully tested, needs approval"
         yield Diagnosis(Health.NEEDS_APPROVAL, f"{need}: {gate}")
 
 

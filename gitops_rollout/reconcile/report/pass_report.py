@@ -99,7 +99,13 @@ class WorkloadReport(Progress):
         if self.hold is not None and self.hold.kind is HoldKind.SPEC_REFUSED:
             codes = ("DELETION_HELD", "KEPT")
         elif self.gate_branch:
-            codes = (*MERGE_REASONS, "VECTORS_CHANGED", "ANSWERS_CHANGED", "MERGE_REFUSED")
+            codes = (
+                *MERGE_REASONS,
+                "VECTORS_CHANGED",
+                "ANSWERS_CHANGED",
+                "CHECK_INCONCLUSIVE",
+                "MERGE_REFUSED",
+            )
         return tuple(note for note in self.notes if note.code in codes)
 
     @property

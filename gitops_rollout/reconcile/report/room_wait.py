@@ -106,7 +106,7 @@ def find_room_wait(report: WorkloadReport) -> RoomWait | None:
         role = "stable"
         since = wait.since
         _, remedy = _WORDING[wait.shortage]
-    elif record is not None and state.is_postponed:
+    elif record is not None and state.is_postponed and not record.unjudged:
         return _describe_postponement(report, record)
     elif report.hold is not None and report.hold.kind is HoldKind.ROOM:
         return _describe_hold(report, state, report.hold)

@@ -215,6 +215,7 @@ def _idle_reason(report: WorkloadReport, state: State) -> Reason:
         (bool(report.problems), Reason.REFUSED),
         ("DELETION_HELD" in note_codes, Reason.DELETION_HELD),
         ("KEPT" in note_codes, Reason.KEPT),  # its spec was removed, but its policy keeps it running
+        (state.is_unjudged, Reason.ROLLING_BACK),
         (state.is_postponed, Reason.WAITING_FOR_ROOM),  # the next pass offers it again
         (state.held is not None, Reason.HELD),  # a rollback command overrides the source
     )

@@ -1,7 +1,7 @@
 """Warn about metric and external checks that cannot take effect at the step where they are configured.
 
-A check judges the candidate. Under `proof: Cluster` the service acts on its result; under `proof: Manual` a
-metric result is only shown to the reviewer.
+A check judges the candidate. Under `proof: Cluster` the service acts on its result; under `proof: Manual` it
+acts only on a failure, and shows any other metric result to the reviewer.
 """
 
 import re
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, find_metric_source
 from gitops_rollout.api.metrics.presets import Preset
-from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
+from gitops_rollout.api.policy.checks import Check, needs_stable
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicySpec, Proof, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.planner.state.metric_subjects import subject_of_spec, why_unusable
@@ -104,13 +104,8 @@ def _setup_reasons(forecast: StepForecast, check: Check, context: LintContext) -
     kind, spec, proof = forecast.kind, forecast.spec, forecast.policy.proof
     if reason := why_unusable(check, kind, spec.text):
         yield reason
-    if proof is Proof.MANUAL and context.proof_known and check.on_failure is OnFailure.ROLLBACK:
-        yield (
-            "onFailure: Rollback does nothing under Manual proof, where the result is only shown; write "
-            "proof: Cluster, with `cluster:` in the settings"
-        )
     if proof is Proof.CLUSTER and context.has_metrics is False:
-        yield "without Prometheus this check blocks every rollout; name one under `metrics:` in the settings"
+        yield "without Prometheus, a merge must skip it; name one under `metrics:` in the settings"
     # Where only changed roles get a new label, the pods have no label for the revision as a whole.
     by_role = kind.labels_by_component(spec.controls) and not strategy_traits(kind).has_graph_partitions
     if by_role and REVISION_LABEL in (check.query or ""):
@@ -181,12 +176,12 @@ def _external_reasons(
 
 def _probe_reasons(forecast: StepForecast, earlier: Sequence[Step], context: LintContext) -> Iterator[str]:
     if context.lacks_cluster:
-        yield "it cannot find the pods, and so blocks every rollout; observe a `cluster:` in the settings"
+        yield "it cannot find the pods, so a merge must skip it; observe a `cluster:` in the settings"
     if weighted := [other.name for other in earlier if other.traffic and other.traffic.weight != 0]:
         yield f"step {weighted[0]} sends traffic before the probe runs; write the check on that step"
     routing = forecast.policy.gateway and forecast.policy.gateway.model_routing
     if routing and needs_prefill_partner(routing.server):
-        yield "only vLLM's decode pods answer without a prefill pod, so it only compares the lists of models"
+        yield "only vLLM's decode pods answer alone, so it only compares the lists of models, and needs a merge"
 
 
 def _warn(path: str, check: Check, reason: str, code: str = _INEFFECTIVE) -> Problem:

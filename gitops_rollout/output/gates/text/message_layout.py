@@ -275,7 +275,8 @@ def _notices(context: GateContext, gate: Gate, wait_reason: str) -> Iterator[str
         yield f"{RETRY_PREFIX}try {len(context.setbacks) + 1} of this revision. Last time it {latest}"
     if state.postponed is not None and state.is_postponed and state.offered is not None:
         outage = ", and nothing served meanwhile" if state.postponed.causedOutage else ""
-        yield f"{WARNING_PREFIX}the last try found no room{outage}: {quote(state.postponed.message)}"
+        cause = "could not be judged" if state.is_unjudged else "found no room"
+        yield f"{WARNING_PREFIX}the last try {cause}{outage}: {quote(state.postponed.message)}"
     if context.policy_weakenings:
         yield f"{WEAKENED_PREFIX}{'; '.join(context.policy_weakenings)}"
     if is_rollback(state):

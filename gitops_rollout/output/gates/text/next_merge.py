@@ -45,5 +45,6 @@ def _state_after_merge(kind: Kind, state: State, merged: Gate) -> State:
         candidate=state.offered,
         published=replace(state.published, step=step, weight=state.published.weight or 1),
         rewound=None,
+        inconclusive=(),
         approvedOnce=state.rollout_approval if merged.approves_rest else state.approvedOnce,
     )

@@ -50,6 +50,8 @@ def rollback_line(state: State, cause: RollbackCause, version: str) -> str:
         return f"{version} failed: {quote(describe_failure(rejected), MAX_CAUSE)}"
     if cause.by or (rejected is not None and rejected.why == "aborted"):
         return f"{version} was aborted{by}{reason}"
+    if state.is_unjudged:
+        return f"{version} could not be judged, and is postponed; it has not failed"
     if state.is_postponed:
         return f"{version} found no room, and is postponed; it has not failed"
     return f"the source no longer specifies {version}"

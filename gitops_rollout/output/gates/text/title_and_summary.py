@@ -15,6 +15,8 @@ from gitops_rollout.api.json_values import text
 from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.api.policy.gateway import Traffic
 from gitops_rollout.api.policy.policy import GateMode, Proof
+from gitops_rollout.api.text.markdown import break_autolinks, code_span
+from gitops_rollout.api.text.masking import mask_text
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Thresholds, WorkloadKey
 from gitops_rollout.output.gates.text import service_route
@@ -59,6 +61,7 @@ from gitops_rollout.planner.state.gate import (
     rollout_steps,
     targets_former_stable,
 )
+from gitops_rollout.planner.state.inconclusive import Inconclusive, describe_inconclusive
 from gitops_rollout.planner.state.partition_math import build_stages
 from gitops_rollout.planner.state.phase import RolloutPhase
 from gitops_rollout.planner.strategies.bounds import replica_bounds
@@ -71,10 +74,9 @@ from gitops_rollout.planner.traffic.route_kinds import published_share, route_of
 
 STAYS = "the rollout then stays at its current step"
 _ALL_REPLICAS = "all replicas"
-_STOP_REASONS: Mapping[ApprovalLoss | None, str] = {
-    ApprovalLoss.ANSWERS_CHANGED: "the new version's answers differ from stable's; read the samples below",
-    ApprovalLoss.VECTORS_CHANGED: "the new version's vectors do not fit indexes that were built with stable",
-}
+_CHANGED_ANSWERS = "the new version's answers differ from stable's; read the samples below"
+_CHANGED_VECTORS = "the new version's vectors do not fit indexes that were built with stable"
+_MAX_REASONS = 2000
 
 
 def gate_title(name: str, gate: Gate, context: GateContext) -> str:
@@ -142,7 +144,7 @@ def summary_items(
             "without another pull request when the checks pass"
         )
     lines = {
-        "Stopped": _STOP_REASONS.get(context.state.approvals.loss, "") if advances else "",
+        "Stopped": _describe_stop(context) if advances else "",
         "On merge": on_merge,
         "Change": describe_change(context, gate) if advances else "",
         "Pods": effect.pods,
@@ -153,6 +155,24 @@ def summary_items(
         "To decline": f"run `gitops-rollout gate decline {context.cli_target}`; {STAYS}" if advances else "",
     }
     return {label: value for label, value in lines.items() if value}
+
+
+def _describe_stop(context: GateContext) -> str:
+    """Name every doubt about the candidate that the merge accepts."""
+    approvals = context.state.approvals
+    has_samples = context.state.candidate is not None  # after a postponement, only the record has them
+    untested = [
+        record
+        for record in approvals.unaccepted
+        if record.cause is not Inconclusive.CHANGED_ANSWERS or not has_samples
+    ]
+    reasons = [_CHANGED_VECTORS] if approvals.loss is ApprovalLoss.VECTORS_CHANGED else []
+    if len(untested) < len(approvals.unaccepted):
+        reasons.append(_CHANGED_ANSWERS)
+    if untested:
+        causes = code_span(break_autolinks(mask_text(describe_inconclusive(untested))), _MAX_REASONS)
+        reasons.append(f"the new version is not fully tested, and this merge goes on regardless: {causes}")
+    return "; ".join(reasons)
 
 
 def _describe_abort_cost(context: GateContext) -> str:

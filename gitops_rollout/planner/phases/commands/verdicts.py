@@ -10,6 +10,7 @@ them to the route.
 
 from collections.abc import Iterable
 from dataclasses import replace
+from datetime import timedelta
 
 from gitops_rollout.api.policy.checks import OnFailure
 from gitops_rollout.planner.allocation.publish import publish_traffic
@@ -22,16 +23,21 @@ from gitops_rollout.planner.state.external_checks import (
     current_stable_answers,
     definition_of,
     external_checks,
+    find_inconclusive,
     undecided_result,
     verdict_of,
 )
-from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.inconclusive import Inconclusive, InconclusiveCheck
 from gitops_rollout.planner.state.inputs import Command, PlanInput, PublishedPlanInput
 from gitops_rollout.planner.state.load_test_record import LoadTest
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.stable_answers import StableAnswers, probe_fingerprint
-from gitops_rollout.planner.state.timestamps import format_timestamp
+from gitops_rollout.planner.state.timestamps import format_timestamp, parse_timestamp
 from gitops_rollout.workloads.registry import workload_ref
+
+PATIENCE = timedelta(minutes=5)
+"""How long a probe is repeated against an obstacle before a person is asked."""
 
 
 def why_refused(inputs: PlanInput, builder: PlanBuilder, command: Command) -> str:
@@ -132,18 +138,57 @@ def record_probe_results(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder
             builder = builder.note("VECTORS_CHANGED", f"{name}: {result.description}")
             builder = builder.require_merge_for_vectors() if passed else builder
         if result.answers_changed:
-            builder = builder.report_changed_answers(verdict)
-        earlier = undecided_result(state, name)
+            builder = builder.note("ANSWERS_CHANGED", f"{name}: {result.description}")
+            evidence = "; ".join((result.description, *result.samples))
+            builder = builder.add_inconclusive(name, Inconclusive.CHANGED_ANSWERS, evidence)
+        if passed and result.untested:
+            builder = builder.add_inconclusive(name, Inconclusive.INCOMPLETE, result.untested)
         if result.answer is not Answer.UNKNOWN:
             builder = _store(inputs, _store_load_test(inputs, builder, result.load_test), verdict)
-        elif earlier is None or earlier.reason != verdict.reason:
-            verdict = replace(
-                verdict,
-                at=(earlier.at if earlier else "") or result.since,
-                failsOnLogprobs=result.fails_on_logprobs or bool(earlier and earlier.failsOnLogprobs),
-            )
-            builder = builder.with_state(undecided=(*_undecided_besides(builder.state, name), verdict))
-    return builder
+        elif state.candidate == probed.candidate:
+            builder = _store_undecided(inputs, builder, verdict, result)
+    return builder.drop_inconclusive(lambda record: _has_lost_obstacle(builder.state, record))
+
+
+def _store_undecided(
+    inputs: PlanInput, builder: PlanBuilder, verdict: CheckVerdict, result: Finding
+) -> PlanBuilder:
+    """Store a probe's unknown result, and leave the probe to a person once its obstacle has lasted."""
+    state, name = builder.state, verdict.check
+    earlier = undecided_result(state, name)
+    since, cause = "", None
+    if not result.is_measuring:
+        since = (earlier.since if earlier else "") or format_timestamp(inputs.now)
+        # Nothing serves in a downtime, so the first obstacle ends the wait.
+        if state.must_not_wait or inputs.now - parse_timestamp(since) >= PATIENCE:
+            is_suspect = result.is_broken or bool(result.samples)
+            cause = Inconclusive.SUSPECTED_FAULT if is_suspect else Inconclusive.NO_VERDICT
+    verdict = replace(
+        verdict,
+        revision=state.candidate or state.stable,
+        at=(earlier.at if earlier else "") or result.since,
+        failsOnLogprobs=result.fails_on_logprobs or bool(earlier and earlier.failsOnLogprobs),
+        since=since,
+        inconclusive=cause,
+    )
+    if cause is not None:
+        builder = builder.add_inconclusive(name, cause, verdict.reason)
+    if cause is not None and state.is_in_downtime:
+        builder = builder.with_state(earlyTraffic=builder.state.earlyTraffic | {name: state.attempt})
+    # Other samples or another pod's name must not rewrite the open gate.
+    is_same = earlier is not None and (earlier.since, earlier.inconclusive) == (since, cause)
+    if earlier is not None and is_same and (cause is not None or earlier.reason == verdict.reason):
+        return builder
+    return builder.with_state(undecided=(*_undecided_besides(builder.state, name), verdict))
+
+
+def _has_lost_obstacle(state: State, record: InconclusiveCheck) -> bool:
+    """Return whether a probe that was left to a person has a verdict now, or is about to get one."""
+    is_obstacle = record.cause in (Inconclusive.NO_VERDICT, Inconclusive.SUSPECTED_FAULT)
+    is_probe = definition_of(state, record.check) is not None
+    return (
+        is_probe and is_obstacle and not record.isFinal and find_inconclusive(state, record.check) != record
+    )
 
 
 def forget_outdated_failures(builder: PlanBuilder, before: State) -> PlanBuilder:

@@ -29,6 +29,7 @@ from gitops_rollout.planner.phases.observation import (
     soak,
     stuck_rollback,
     unhealthy_stable,
+    unjudged,
     waiting_for_room,
 )
 from gitops_rollout.planner.phases.output_branch.merges import take_gate
@@ -77,6 +78,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
     gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)
     gate = count_renumbered(inputs, builder, gate)
     builder = soak.track_soak(inputs, health.record_health(inputs, builder), gate)
+    builder = unjudged.track_missing_data(inputs, builder)
     if _is_successor_imminent(inputs, builder, gate):
         return _take_gate_if_ready(inputs, builder, gate)
     # In order of urgency. Each but the last returns None if it has nothing to do.
@@ -95,6 +97,7 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
         or idle_replicas.end_stalled_replacement(inputs, builder)
         or waiting_for_room.postpone_if_harmful(inputs, builder)
         or router_updates.reissue_if_overtaken(inputs, builder)
+        or unjudged.end_undecided_checks(inputs, builder, gate)
         or _end_quiet_step(inputs, builder, gate)
         or _take_gate_if_ready(inputs, builder, gate)
     )
@@ -103,7 +106,10 @@ def _apply_observation(inputs: PlanInput, published: PublishedState, builder: Pl
 def _apply_under_manual_proof(
     inputs: PlanInput, published: PublishedState, builder: PlanBuilder
 ) -> PlanBuilder:
-    """Keep ready replicas at work. Everything else is left to the people who merge."""
+    """Act on a failed check, and keep ready replicas at work. The rest is left to the people who merge."""
+    is_current = published.is_untouched and builder.state == published.file.state
+    if is_current and (rejected := checks.reject_on_failed_check(inputs, builder)):
+        return rejected
     if builder.state.published.groups:
         # No commit sets this count, so it also holds in the pass that applies a merge.
         gate = due_gate.next_gate_due(inputs.kind, builder.history, builder.state)

@@ -1,11 +1,13 @@
 """Act on the results of the current step's checks.
 
 The rollout does not advance until every check has passed. A failed check with `onFailure: Rollback` rejects
-the candidate, and so does one that has run out of time after the progress deadline. The metrics are
-queried elsewhere and arrive here as facts, each answered yes, no or unknown.
+the candidate, and so does one that still suggests a fault after the progress deadline. `unjudged` ends the
+other checks without a verdict. The metrics are queried elsewhere and arrive here as facts, each answered
+yes, no or unknown.
 """
 
 from gitops_rollout.api.policy.checks import Check, LowTraffic, OnFailure
+from gitops_rollout.planner.phases.soak_demand import list_unpassed_facts
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.external_checks import blocking_checks, passed_probes
 from gitops_rollout.planner.state.facts import Answer, Fact, FactType, Finding
@@ -20,7 +22,8 @@ from gitops_rollout.planner.state.timestamps import format_timestamp
 
 def unpassed_checks(inputs: PlanInput, builder: PlanBuilder) -> tuple[Fact, ...]:
     """Return the metric checks of the current step that have failed or have no result yet."""
-    return inputs.observation.missing(tuple(map(_passed_fact, _current_metric_checks(inputs, builder))))
+    step = current_step(inputs.kind, builder.state)
+    return list_unpassed_facts(inputs, builder, step) if step is not None else ()
 
 
 def reject_on_failed_check(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | None:
@@ -50,11 +53,13 @@ def reject_on_timed_out_check(
     """Reject the candidate if an overdue check with `onFailure: Rollback` has timed out, else return None.
 
     Under `Hold` a failed check keeps its traffic until a person decides, so an undecided one does too.
+    A missing metric says nothing against the candidate.
     """
     for check in _current_metric_checks(inputs, builder):
         fact = _passed_fact(check)
         finding = inputs.observation.findings.get(fact)
-        if check.on_failure is OnFailure.ROLLBACK and fact in overdue and finding and finding.has_timed_out:
+        is_suspect = finding is not None and finding.has_timed_out and not finding.missing_metric
+        if check.on_failure is OnFailure.ROLLBACK and fact in overdue and is_suspect:
             return reject_for_check(builder, f"{check.name}: undecided at the progress deadline: {finding}")
     return None
 
@@ -107,7 +112,7 @@ def _find_low_traffic(inputs: PlanInput, builder: PlanBuilder) -> dict[Check, Fi
     found = {}
     for check in _current_metric_checks(inputs, builder) if builder.rolling_out else ():
         finding = inputs.observation.findings.get(_passed_fact(check))
-        if finding is not None and finding.lacks_requests:
+        if finding is not None and finding.lacks_requests and not finding.inconclusive:
             found[check] = finding
     return found
 

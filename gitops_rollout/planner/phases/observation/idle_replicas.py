@@ -11,10 +11,11 @@ from gitops_rollout.planner.allocation.next_move import next_move
 from gitops_rollout.planner.allocation.observe import observe_step
 from gitops_rollout.planner.allocation.publish import publish_move
 from gitops_rollout.planner.phases import due_gate, timing
-from gitops_rollout.planner.phases.observation import checks
+from gitops_rollout.planner.phases.observation import checks, unjudged
 from gitops_rollout.planner.phases.unattended import decide_unattended
 from gitops_rollout.planner.state import clocks, external_checks
 from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state.approvals import ApprovalLoss
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.external_checks import CheckState
 from gitops_rollout.planner.state.facts import Answer
@@ -97,7 +98,16 @@ def end_stalled_round(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder | 
     if state.is_declined:
         return end_attempt(builder)
     obstacle = _find_lasting_obstacle(inputs, builder, gate)
-    return checks.reject_for_check(builder, obstacle) if obstacle else None
+    return _give_up_round(inputs, builder, obstacle) if obstacle else None
+
+
+def _give_up_round(inputs: PlanInput, builder: PlanBuilder, obstacle: str) -> PlanBuilder:
+    """A candidate that only waits for a person to accept its checks has not failed."""
+    state = builder.state
+    is_unjudged = (
+        builder.approvals.loss_before_end is ApprovalLoss.INCONCLUSIVE and not state.has_failed_check
+    )
+    return unjudged.postpone(inputs, builder) if is_unjudged else checks.reject_for_check(builder, obstacle)
 
 
 def _find_lasting_obstacle(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> str:

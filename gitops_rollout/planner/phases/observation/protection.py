@@ -79,8 +79,9 @@ def _may_take_all_traffic(inputs: PlanInput, builder: PlanBuilder) -> bool:
     is_repair = state.lostStable and everything_approved(inputs.kind, state)
     if is_repair:
         missing.discard(Fact(FactType.ROUTABLE, state.candidate or ""))
-    may_serve = builder.approvals.loss in (None, ApprovalLoss.ANSWERS_CHANGED)  # other answers beat none
+    may_serve = builder.approvals.loss in (None, ApprovalLoss.INCONCLUSIVE)  # doubtful answers beat none
     is_approved = state.rejected is None and may_serve and not inputs.desired.objection
     is_blocked = external_checks.checks_blocking_weight(state, state.published.step or "")
-    is_tested = (is_probed or is_repair) and all(check.verdict for check in due)
+    have_ended = all(check.verdict or external_checks.find_inconclusive(state, check.name) for check in due)
+    is_tested = (is_probed or is_repair) and have_ended
     return is_tested and is_approved and not missing and not is_blocked

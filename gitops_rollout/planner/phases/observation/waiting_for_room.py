@@ -18,6 +18,7 @@ from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.api.workload import Spec
 from gitops_rollout.planner.abort import causes
 from gitops_rollout.planner.state import gate as gates
+from gitops_rollout.planner.state.approvals import ApprovalLoss
 from gitops_rollout.planner.state.builder import PlanBuilder, end_attempt
 from gitops_rollout.planner.state.external_checks import external_checks
 from gitops_rollout.planner.state.facts import CapacityWait
@@ -68,6 +69,13 @@ def postpone_if_harmful(inputs: PlanInput, builder: PlanBuilder) -> PlanBuilder 
         record = _delay_retry(inputs, builder, record)
     builder = builder.with_state(postponed=record)
     return _withdraw(builder) if is_down or was_postponed else _give_way(inputs, builder)
+
+
+def postpone_unjudged(inputs: PlanInput, builder: PlanBuilder, reason: str) -> PlanBuilder:
+    """Withdraw the whole candidate, because its checks have no verdict."""
+    record = _build_record(inputs, builder, CapacityWait(0, message=reason), None)
+    builder = _withdraw(builder.with_state(postponed=replace(record, unjudged=True, shortage=None)))
+    return causes.postpone(builder) if strategy_traits(inputs.kind).object_per_revision else builder
 
 
 def _patience(builder: PlanBuilder, wait: CapacityWait, *, is_down: bool) -> timedelta:
@@ -166,7 +174,7 @@ def _build_record(
         slots=max(1, len(turn.subject)) if turn else 1,
         retries=earlier.retries if earlier else 0,
         policy=state.accepted.policy_digest,
-        steps=() if approvals.loss else tuple(names[: last + 1]),
+        steps=tuple(names[: last + 1]) if approvals.loss in (None, ApprovalLoss.INCONCLUSIVE) else (),
         once=approvals.once,
         verdicts=tuple(
             verdict

@@ -88,6 +88,7 @@ def apply_merges(inputs: PublishedPlanInput, builder: PlanBuilder) -> PlanBuilde
             builder = reverted_approvals.fall_back_to_approval(inputs, builder, approval)
             # Each would take the reverted step again.
             builder = builder.revoke_approvals().drop_postponement().with_published(goal=None)
+            builder = builder.mark_inconclusive(accepted=False)
         case MergeOutcome.VOID:
             builder = builder.note(
                 "GATE_STALE",
