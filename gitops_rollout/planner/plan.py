@@ -38,7 +38,7 @@ from gitops_rollout.planner.phases import (
 )
 from gitops_rollout.planner.phases.blocked import apply_safe_changes
 from gitops_rollout.planner.phases.commands import baselines, dispatch, rollback
-from gitops_rollout.planner.phases.observation import advance, autoscaler, stuck_rollback
+from gitops_rollout.planner.phases.observation import advance, autoscaler, stuck_rollback, unjudged
 from gitops_rollout.planner.phases.observation.checks import warn_of_low_traffic
 from gitops_rollout.planner.phases.observation.planned_totals import follow_planners
 from gitops_rollout.planner.phases.observation.unhealthy_stable import (
@@ -62,6 +62,7 @@ from gitops_rollout.planner.state.emergency_stop import EmergencyStop
 from gitops_rollout.planner.state.external_checks import due_probes
 from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, Fact, FactType, Observation
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inherited import NOTHING_INHERITED
 from gitops_rollout.planner.state.inputs import (
     CommandKind,
@@ -96,13 +97,14 @@ PHASES: tuple[Phase, ...] = (
     record_broken_stable,  # let an automatic fix change what clients see, if stable cannot start
     record_unfit_stable,  # skip steps that would protect a lost stable, and spare its last ready replica
     postponement.update_postponement,  # carry the approvals of a rollout that found no room into its next try
+    unjudged.record_missing_metrics,  # ask for a merge if a metric check is known to get no data
     unattended.void_lost_approvals,  # ask for a new merge if the output branch has lost commits
     autoscaler.follow_autoscaler,  # size a parallel rollout from the live counts, and move its autoscaler
     follow_planners,  # size a parallel rollout from the workers that Dynamo's planners run
-    rollback.publish_now,  # skip the gate of a `rollback --now`
+    rollback.publish_now,  # skip the gate of an immediate rollback
     retire_orphans,  # remove objects that were committed without approval
     advance.act_on_observation,  # advance or roll back based on cluster observations
-    rollback.continue_at_deadline,  # move the traffic of a `rollback --now` without a merge
+    rollback.continue_at_deadline,  # move the traffic of an immediate rollback without a merge
     record_unplaced_stable,  # let a return in place stop pods although stable's further ones are pending
     cleanup.clean_up_at_deadline,  # remove unused pods and objects without a merge
     replica_ownership.release_derived_count,  # leave the count to an autoscaler that has taken it over
@@ -348,7 +350,7 @@ def why_command_refused(inputs: PlanInput, published: PublishedState) -> str:
 
 
 def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuilder) -> str:
-    """Explain why a `rollback --now` would not publish its target in this pass, by planning it. Else ""."""
+    """Explain why an immediate rollback would not publish its target in this pass. Else ""."""
     if inputs.command is None or not rollback.is_immediate(inputs.command):
         return ""
     target, planned = rollback.find_target(builder, inputs.command.revision), plan(inputs, published)
@@ -363,7 +365,7 @@ def _why_not_now(inputs: PlanInput, published: PublishedState, builder: PlanBuil
         return f"{target.id} was not published, because it waits for {planned.closed}"
     obstacle = f"gate {planned.gate.step} comes first" if planned.gate is not None else "no step can be taken"
     obstacle = f"the candidate {candidate} must be removed first" if candidate is not None else obstacle
-    return f"{target.id} cannot be published at once, because {obstacle}; nothing was done. Leave out --now"
+    return f"{target.id} cannot be published at once, because {obstacle}"
 
 
 def _finish_plan(inputs: PlanInput, builder: PlanBuilder) -> Plan:
@@ -448,6 +450,8 @@ def _is_only_waiting(planned: Plan) -> bool:
         return False
     if state.is_postponed:  # its turn depends on other rollouts
         return False
+    if any(record.cause is Inconclusive.NO_VERDICT for record in state.approvals.unaccepted):
+        return False  # the obstacle may go at any time
     return not (
         # Several deadlines run while the cluster lacks a fact, or while the candidate does not serve.
         any(fact.type not in (FactType.VERDICT, FactType.PASSED) for fact in planned.unproven)

@@ -29,6 +29,7 @@ from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, ApprovalLoss
 from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.planner.state.facts import LIVE, UNCONTESTED, Answer, Fact, FactType
 from gitops_rollout.planner.state.gate import Gate
+from gitops_rollout.planner.state.inconclusive import Inconclusive, describe_inconclusive
 from gitops_rollout.planner.state.inputs import CommandKind, PlanInput, Presence, PublishedPlanInput
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.strategies import graphs
@@ -77,7 +78,6 @@ _RENAMES = Problem(
 _OBJECTIONS = {
     ApprovalLoss.RENAMES: _RENAMES,
     ApprovalLoss.ROLLBACK_RUNNING: _ROLLBACK_RUNNING,
-    ApprovalLoss.ANSWERS_CHANGED: _ANSWERS_CHANGED,
     ApprovalLoss.CLIENTS_AFFECTED: _CLIENTS_AFFECTED,
     ApprovalLoss.COMMITS_LOST: _COMMITS_LOST,
     ApprovalLoss.OUTAGE: _OUTAGE_NOT_REPEATED,
@@ -87,6 +87,11 @@ _TARGET_UNCONFIRMED = Problem(
     code="ROLLBACK_UNCONFIRMED",
     message="nothing has confirmed that the rollback's pods serve, so the previous pods keep running: "
     "merge the gate when the new ones are ready, or if they need the GPUs",
+)
+_ROUTE_UNCONFIRMED = Problem(
+    code="CLEANUP_HELD",
+    message="nothing has confirmed that stable's traffic has moved, so no deadline stops its pods: merge the "
+    "gate once the route is synced",
 )
 
 
@@ -100,7 +105,10 @@ class Authority(Enum):
     CLEANUP_DEADLINE = auto()
     """`cleanup: Deadline` removes unused pods and objects."""
     ROLLBACK_DEADLINE = auto()
-    """An abort, a drain or a `rollback --now` has waited for as long as the policy's timeouts allow."""
+    """An abort, a drain or an immediate rollback has waited for as long as the policy's timeouts allow."""
+
+
+_DEADLINES = frozenset({Authority.CLEANUP_DEADLINE, Authority.ROLLBACK_DEADLINE})
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +129,14 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
     """Decide whether the due gate may pass without a merge."""
     if gate is None:
         return UnattendedDecision()
+    decision = _weigh_doubts(inputs, builder, gate)
+    if any(map(decision.allows, _DEADLINES)) and _stops_stable_unconfirmed(inputs, builder, gate):
+        others = decision.authorities - _DEADLINES
+        return UnattendedDecision(others, objection=None if others else _ROUTE_UNCONFIRMED)
+    return decision
+
+
+def _weigh_doubts(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> UnattendedDecision:
     state = builder.state
     authorities = _find_authorities(inputs, builder, gate)
     if harm := _find_cleanup_harm(inputs, builder, gate):
@@ -131,7 +147,9 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
         return UnattendedDecision(observed, objection=None if observed else _TARGET_UNCONFIRMED)
     if not is_forward or gates.targets_former_stable(state):
         return UnattendedDecision(authorities)
-    loss = builder.approvals.loss if promotion.is_rollout_gate(gate) else None
+    approvals = builder.approvals
+    loss = approvals.loss if gate.step == gates.COMPLETE else approvals.loss_before_end
+    loss = loss if promotion.is_rollout_gate(gate) else None
     objection = inputs.desired.objection if loss is None else _describe_loss(state, loss)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:
@@ -141,6 +159,8 @@ def decide_unattended(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None
 
 
 def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
+    if loss is ApprovalLoss.INCONCLUSIVE:
+        return _describe_inconclusive(state)
     if loss is not ApprovalLoss.VETOED or state.vetoedOffer is None:
         return _OBJECTIONS[loss]
     message = (
@@ -148,6 +168,14 @@ def _describe_loss(state: State, loss: ApprovalLoss) -> Problem:
         "fixes that fault"
     )
     return Problem(code=VALUES_REJECTED, message=message)
+
+
+def _describe_inconclusive(state: State) -> Problem:
+    records = state.approvals.unaccepted
+    if all(record.cause is Inconclusive.CHANGED_ANSWERS for record in records):
+        return _ANSWERS_CHANGED
+    message = f"{describe_inconclusive(records)}. Merge the gate to go on without a full verdict, or abort"
+    return Problem(code="CHECK_INCONCLUSIVE", message=message)
 
 
 def _find_cleanup_harm(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Problem | None:
@@ -173,7 +201,8 @@ def void_lost_approvals(inputs: PublishedPlanInput, builder: PlanBuilder) -> Pla
         return builder
     if inputs.command is not None and inputs.command.kind is CommandKind.PROMOTE:
         return builder.with_state(approvedOnce=None)
-    return builder.revoke_approvals().require_merge().with_state(changedVectors=None, changedAnswers=None)
+    builder = builder.revoke_approvals().mark_inconclusive(accepted=False)
+    return builder.require_merge().with_state(changedVectors=None)
 
 
 def _find_authorities(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> frozenset[Authority]:
@@ -239,7 +268,7 @@ def _moves_forward(state: State, gate: Gate) -> bool:
 
 
 def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
-    """Return whether a `rollback --now` would stop pods although its own are not known to serve."""
+    """Return whether an immediate rollback would stop pods although its own are not known to serve."""
     state = builder.state
     # Without a route or without surge, each step of a Parallel rollout also shrinks stable.
     shrinks_stable = not state.has_route or builder.policy.capacity.forbids_surge
@@ -251,6 +280,18 @@ def _is_target_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) 
     if last is not None and last.base and last.step.endswith(TRAFFIC_SUFFIX):
         return False
     return bool(inputs.observation.missing((LIVE, Fact(FactType.ROUTABLE, gate.revision))))
+
+
+def _stops_stable_unconfirmed(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> bool:
+    """Return whether a gate would stop pods of stable although its route is not known to be synced."""
+    state, last = builder.state, builder.approvals.last
+    if not (builder.rolling_out and state.has_route and gate.step in (gates.DRAINED, gates.COMPLETE)):
+        return False
+    if gate.step == gates.COMPLETE and graphs.is_shut_down(state, state.stable):
+        return False
+    # Stable may stop in several stages. The first one has confirmed the route for the rest.
+    is_confirmed = last is not None and (last.attempt, last.step) == (state.attempt, gates.DRAINED)
+    return not is_confirmed and inputs.observation.answer_to(LIVE) is not Answer.YES
 
 
 def _find_unaccepted_input(inputs: PlanInput, builder: PlanBuilder) -> Hold | None:
