@@ -2,7 +2,7 @@
 
 Such a test writes the few fields that it is about. Here, every other field has the value that the changelog
 names for turning its default off: one step, no soak, no checks, no route, no capacity limit, and
-`onFailure: Hold`. The tests in `DERIVING`, those marked `derived`, and all subprocesses use the real defaults.
+`onFailure: Hold`. The tests in `DERIVING`, those marked `derived`, and subprocesses use the real defaults.
 """
 
 from collections.abc import Iterator

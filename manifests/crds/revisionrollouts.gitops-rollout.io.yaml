@@ -105,7 +105,7 @@ spec:
                     x-kubernetes-int-or-string: true
                 type: object
               checks:
-                description: 'Default metric checks of the steps: errors, ttft, itl, or {name, query, max, min}. Gates show the queries.'
+                description: 'Checks of all steps: probe, errors, ttft, itl, answers, or {name, query, max, min}. By default the probe if a cluster is observed, and the presets if there is a Prometheus; [] for none.'
                 items:
                   description: The name of a preset, or a mapping with the check's fields.
                   x-kubernetes-preserve-unknown-fields: true
@@ -148,14 +148,14 @@ spec:
                 minimum: 1
                 type: integer
               gate:
-                description: 'Default gate of the steps. Once and Automatic are refused under Manual proof. Values: Merge, Once, Automatic.'
+                description: 'Default gate of the steps: Once for derived steps if a cluster is observed, else Merge. Once and Automatic are refused under Manual proof. Values: Merge, Once, Automatic.'
                 pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Oo][Nn][Cc][Ee]|[Aa][Uu][Tt][Oo][Mm][Aa][Tt][Ii][Cc])$
                 type: string
               gateway:
                 description: The settings of the route that gitops-rollout writes and owns for this workload.
                 properties:
                   backend:
-                    description: 'The kind of backend for each revision; InferencePool by default. Values: InferencePool, Service.'
+                    description: 'The kind of backend for each revision; by default that of `route`. Values: InferencePool, Service.'
                     pattern: ^([Ii][Nn][Ff][Ee][Rr][Ee][Nn][Cc][Ee][-_ ]?[Pp][Oo][Oo][Ll]|[Ss][Ee][Rr][Vv][Ii][Cc][Ee])$
                     type: string
                   canaryHeader:
@@ -273,7 +273,7 @@ spec:
                 minItems: 1
                 type: array
               renames:
-                description: 'Parallel: accept that no object has the workload''s own name after a rollout. Values: Accepted.'
+                description: 'Parallel: the first rollout may rename the workload without a person''s merge. Values: Accepted.'
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               renamesGraph:
@@ -281,7 +281,7 @@ spec:
                 pattern: ^([Aa][Cc][Cc][Ee][Pp][Tt][Ee][Dd])$
                 type: string
               replicasFrom:
-                description: 'Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps must then be percentages. Values: Source, Cluster.'
+                description: 'Cluster: an autoscaler owns the replica count, once a gate has confirmed that. InPlace steps must then be percentages. By default Cluster if an autoscaler targets the workload. Values: Source, Cluster.'
                 pattern: ^([Ss][Oo][Uu][Rr][Cc][Ee]|[Cc][Ll][Uu][Ss][Tt][Ee][Rr])$
                 type: string
               retireDelay:
@@ -299,7 +299,7 @@ spec:
                 minimum: 0
                 type: integer
               route:
-                description: The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or KIND/NAME; in this namespace. Or a list of HTTPRoutes. Or Service/NAME, alone or in a list, for Services whose selectors follow the rollout.
+                description: The HTTPRoute or ModelRoute of the source that the generated route replaces, as NAME or KIND/NAME; in this namespace. Or a list of HTTPRoutes. Or Service/NAME, alone or in a list, for Services whose selectors follow the rollout. By default, the one that leads to the pods; [] for none.
                 x-kubernetes-preserve-unknown-fields: true
               routerPolicy:
                 description: How routers learn which workers to choose.
@@ -355,19 +355,19 @@ spec:
                 - mode
                 type: object
               soak:
-                description: 'Default soak of the steps: a minimum such as 30m, or Auto, which can end early.'
+                description: 'Default soak of the steps: a minimum such as 30m, or Auto, which can end early. By default Auto with metric presets, and else 10m if a cluster is observed.'
                 maximum: 0
                 minimum: 0
                 pattern: ^\s*(0|[Pp][0-9.,A-Za-z]+|[0-9]+:[0-9]+:[0-9]+|[0-9.][0-9.,\sA-Za-z]*[A-Za-z])\s*$|^\s*([Aa]uto(matic)?|AUTO(MATIC)?)\s*$
                 x-kubernetes-int-or-string: true
               steps:
-                description: The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Each step is larger than the one before, and the last is 100%. By default there is one step, named all.
+                description: The steps in order, each a count or a percentage (1, 25%), or its long form {name, replicas, soak, gate}. Each step is larger than the one before, and the last is 100%. By default, up to three steps that suit the workload's size and route.
                 items:
                   description: A count (1), a percentage (25%), or its long form.
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               strategy:
-                description: 'InPlace (default of a ModelServing; experimental for a DynamoGraphDeployment): each step lowers a partition. Whole (default of a DynamoGraphDeployment): the operator updates everything in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods stop before the new ones start. Values: Whole, Parallel, NewGraph, InPlace, Recreate.'
+                description: 'InPlace (experimental for a DynamoGraphDeployment): each step lowers a partition. Whole: the operator updates a graph in one step. Parallel: blue/green, with one object per revision. NewGraph is an older spelling of Parallel for graphs. Recreate: a Deployment keeps its name, and its pods stop before the new ones start. By default InPlace on Kthena v1.1, Recreate for a single replica whose manifest says so, and else Parallel. Values: Whole, Parallel, NewGraph, InPlace, Recreate.'
                 pattern: ^([Ww][Hh][Oo][Ll][Ee]|[Pp][Aa][Rr][Aa][Ll][Ll][Ee][Ll]|[Nn][Ee][Ww][-_ ]?[Gg][Rr][Aa][Pp][Hh]|[Ii][Nn][-_ ]?[Pp][Ll][Aa][Cc][Ee]|[Rr][Ee][Cc][Rr][Ee][Aa][Tt][Ee])$
                 type: string
               suspend:

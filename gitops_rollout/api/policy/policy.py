@@ -253,8 +253,8 @@ class _SharedFields(StoredModel):
     )
     soak: Annotated[OrNull[Soak], Weaker.NEVER] = Field(
         0,
-        description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early. By default "
-        "Auto with metric presets, and else 10m if a cluster is observed.",
+        description="Default soak of the steps: a minimum such as 30m, or Auto, which can end early. By "
+        "default Auto with metric presets, and else 10m if a cluster is observed.",
     )
     """A `Policy` has it in seconds. A shorter one is reported as a weakening of the steps."""
     default_gate: Annotated[OrNull[Choice[GateMode]], Field(alias="gate"), UNCOMPARED] = Field(
