@@ -225,8 +225,10 @@ class Snapshot:
             if key in specs
             else source.refused_specs.get(key, key in source.refused),
             sorted(annotations.items()) if annotations else None,
-            self._rollout_inputs(key) if key in source.policies.revision_rollouts else None,
-            self._derivation_inputs(key),
+            (
+                key in source.policies.revision_rollouts and self._rollout_inputs(key),
+                self._derivation_inputs(key),
+            ),
             self.config_maps.digests_for(key),
             self._sender_digests.get(key.namespace),
             self._edit_digests.get(key.namespace),

@@ -672,7 +672,8 @@ class _Planner:
     ) -> dict[WorkloadKey, Chosen]:
         request, pipeline, source, cluster = self.request, review.pipeline, finder.source, finder.cluster
         exported = ask_prometheus(pipeline.metrics, source, cluster, keys)
-        wishes = Wishes(request.spare_gpus, request.accepts_downtime, not request._refuses_downtime)
+        refuses = request._refuses_downtime
+        wishes = Wishes(request.spare_gpus, request.accepts_downtime, refuses, avoids_conflicts=not refuses)
 
         def describe(read: Source, key: WorkloadKey) -> Subject:
             return Subject(read, key, cluster=cluster, wishes=replace(wishes, exported=exported.get(key)))

@@ -9,7 +9,9 @@ Start with `SourceReader` in `reader`, which produces a `Source` (`parsed_source
    against the pipeline's `restriction`.
 
 `passthrough` compares the objects that are no workloads, and `survey` reads a repository that no pipeline
-reads yet. The other modules answer questions about a `Source`. `policy_requirements` and `lint` check a
+reads yet. `derivation` supplies the fields that a policy leaves out.
+
+The other modules answer questions about a `Source`. `policy_requirements` and `lint` check a
 workload's merged policy, and `ineffective` finds what has no effect on any workload. `config_maps` and
 `unversioned_config` look up the ConfigMaps that pods use. `counterparts` matches the workloads of two
 pipelines. `hydrator` finds the commit behind a rendered branch, and `change_search` the one that last changed

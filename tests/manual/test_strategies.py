@@ -22,7 +22,7 @@ CASES = [
 
 @pytest.mark.parametrize(("row", "kthena"), CASES)
 def test_row_matches_validation(row, kthena, tmp_path):
-    workload, strategy, steps, traffic, _, renames, _ = row
+    workload, strategy, steps, traffic, *_ = row
     name, spec = ("dgd/assist", "06/assist.yaml") if "graph" in workload else ("ms/chat", "05/chat.yaml")
 
     manifest = example(spec)
@@ -31,19 +31,15 @@ def test_row_matches_validation(row, kthena, tmp_path):
         manifest = dump(deployment(**GRACEFUL))
 
     def validate(**fields):
-        rollout = revision_rollout(name, steps=["50%", "100%"], **fields)
+        rollout = revision_rollout(name, **{"steps": ["50%", "100%"], **fields})
         return problem_codes(tmp_path, {"spec.yaml": manifest, "rollout.yaml": rollout}, "--kthena", kthena)
 
-    chosen = {} if "default" in strategy else {"strategy": code_spans(strategy)[0]}
-    accepted = {**chosen, "renames": "Accepted"} if renames == "yes" else chosen
+    chosen = {"strategy": code_spans(strategy)[0]}
     gateway = {"parentRefs": [{"name": "edge"}], "backend": "Service", "targetPort": 8000}
-    without_route = (
-        ["STEPS_NOT_KEPT"] if steps == "one" else ["LAST_PODS_SELECTED"] if "your own" in traffic else []
-    )
-    assert validate(**accepted) == without_route
-    assert ("POLICY_INVALID" in validate(**accepted, gateway=gateway)) == (traffic == "no")
-    if renames == "yes":
-        assert validate(**chosen, gateway=gateway) == ["POLICY_INVALID"]
+    assert validate(**chosen) == (["STEPS_NOT_KEPT"] if steps == "one" else [])
+    if "your own" in traffic:
+        assert validate(**chosen, route=[]) == ["LAST_PODS_SELECTED"]
+    assert ("POLICY_INVALID" in validate(**chosen, gateway=gateway)) == (traffic == "no")
 
 
 def test_parallel_policy_keeps_its_steps_on_the_default_kthena(tmp_path):

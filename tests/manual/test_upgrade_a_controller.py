@@ -1,16 +1,16 @@
 """Follow docs/operate/upgrade-a-controller.md on a real API server, with a stand-in for Kthena."""
 
 import json
+from pathlib import Path
 
 import yaml
 
 from gitops_rollout.api.controllers import Kthena
 from tests import gitrepo
-from tests.cli.shell import run
 from tests.cluster.conftest import stage_example
 from tests.manual.clusters import connect
 from tests.manual.guide import follows
-from tests.manual.rollout_pages import approve, block, published
+from tests.manual.rollout_pages import approve, block, published, revision_rollout
 from tests.servers.kthena import KthenaPlayer
 from tests.workloads.routes.kthena.files import EXAMPLE, NEW, OLD
 
@@ -33,14 +33,10 @@ def test_the_preview_passes_and_parking_replaces_no_pod(guide, server, tmp_path)
     assert guide.shell(f"kubectl get pods -n {stage.namespace} -o jsonpath='{{..uid}}'") == pods
 
 
-def test_policy_that_init_writes_is_parked_with_its_route(team, tmp_path, monkeypatch):
+def test_parallel_policy_is_parked_with_its_route(team):
     team.commit({name: EXAMPLE[name] for name in ("chat.yaml", "route.yaml", "server.yaml")})
-    gitrepo.git(team.source, "clone", "-q", str(team.source), str(checkout := tmp_path / "checkout"))
-    monkeypatch.chdir(checkout)
-    assert run("init", "--kthena", "v1.0").code == 0
-    (file,) = (path for path in checkout.glob("specs/**/*.yaml") if "RevisionRollout" in path.read_text())
-    policy = yaml.safe_load(file.read_text())
-    assert (policy["spec"]["strategy"], "route" in policy["spec"]) == ("Parallel", True)
+    file = Path("chat-rollout.yaml")
+    policy = yaml.safe_load(revision_rollout("ms/chat", strategy="Parallel", route="ModelRoute/chat"))
     team.configure("")
     team.settings.write_text(team.settings.read_text().replace("kthena: v1.1", "kthena: v1.0"))
     team.commit({file.name: json.dumps(policy)})

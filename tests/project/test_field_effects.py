@@ -78,7 +78,7 @@ REFUSED_WHERE_UNUSED = {
 WARNED_ELSEWHERE = {
     "Settings": "notify",  # SETTING_INEFFECTIVE under `once`
     "Pipeline": "after knownFields relaxedRules confirmDeletion",  # the name matches nothing
-    "RolloutSpec": "workload failureThreshold",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
+    "RolloutSpec": "workload failureThreshold checks",  # POLICY_UNUSED, and source/lint/{steps,checks}.py
     "Step": "replicas soak gate checks",
     "Traffic": "header weight",
     "CheckSpec": "query preset engine max min onFailure warmup minRequests maxRatio external beforeTraffic"

@@ -55,5 +55,7 @@ def test_a_rollout_completes_with_percentage_partitions(world: World) -> None:
 
 
 def test_a_step_with_an_absolute_count_is_refused(world: World) -> None:
-    world.commit({"specs/p.yaml": policy("auto", "{steps: [1, 100%], replicasFrom: Cluster}")})
+    world.commit(
+        {"specs/p.yaml": policy("auto", "{strategy: InPlace, steps: [1, 100%], replicasFrom: Cluster}")}
+    )
     assert [problem.path for problem in world.poll().problems] == ["spec.steps"]

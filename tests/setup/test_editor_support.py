@@ -37,7 +37,7 @@ def test_every_setting_has_a_description():
 @pytest.mark.parametrize("ignored", ["", "*.json"])
 def test_the_files_of_init_name_a_schema_that_accepts_them(user, ignored):
     user.has({"specs/team/chat.yaml": serving(), ".gitignore": ignored})
-    user("init", "--commit")
+    user("init", "--commit", "--gateway", "gateways/edge")
     for file in map(Path, ("gitops-rollout.yaml", "specs/team/chat-rollout.yaml")):
         link = file.read_text().splitlines()[0].removeprefix("# yaml-language-server: $schema=")
         schema, document = (file.parent / link).read_text(), yaml.safe_load(file.read_text())

@@ -186,7 +186,7 @@ def test_obstacles_to_a_second_pod_are_named_if_downtime_is_refused(user):
     for lines in (workload["notes"], warnings):
         offers = " ".join(line for line in lines if "downtime: Accepted" in line)
         assert all(obstacle in offers for obstacle in ("Recreate", "ReadWriteOnce", "hostPort 8000"))
-    assert "capacity" not in user.policy(workload)
+    assert user.policy(workload)["capacity"] == {}
 
 
 @pytest.mark.usefixtures("tools")

@@ -43,7 +43,7 @@ def test_a_route_is_proposed_for_an_objective_with_one_pool(user):
 
 def test_a_picker_outside_the_source_is_asked_for(user):
     workload = propose(user, SERVING, POOL, ROUTE, options=ISTIO)
-    assert "gateway" not in user.policy(workload)
+    assert workload["file"] is None
     assert "Deployment chat-epp in namespace serving is not in the source" in str(workload["notes"])
 
 

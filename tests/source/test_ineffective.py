@@ -86,7 +86,6 @@ CASES = [
     ("soak", CHAT, "soak: Auto", "soak: auto, proof: Cluster, checks: [errors]"),
     ("steps", CHAT, "steps: [{replicas: 100%, soak: Auto}]", "steps: [{replicas: 100%, soak: 10m}]"),
     ("gate", CHAT, f"{INHERITS}, gate: Automatic", f"{INHERITS}, gate: Automatic, steps: [100%]"),
-    ("checks", CHAT, f"{INHERITS}, checks: [errors]", f"{INHERITS}, checks: [errors], steps: [100%]"),
     ("cleanup", CHAT, f"cleanup: Deadline, {PARALLEL}", f"cleanup: Deadline, {PARALLEL}, {ROUTE}"),
     ("cleanup", GRAPH, f"cleanup: Deadline, {NEW_GRAPH}, proof: Cluster", f"cleanup: Deadline, {NEW_GRAPH}"),
     ("rollbackWindow", CHAT, "rollbackWindow: 11", "rollbackWindow: 10"),
@@ -175,7 +174,7 @@ def test_a_policy_that_nobody_names_is_reported(tmp_path):
     source = read(tmp_path, {"chat.yaml": CHAT, "slow.yaml": policy("slow"), "fast.yaml": policy("fast")})
     warnings = lint_source(source, pipeline())
     assert places(warnings) == [("fast.yaml", "metadata.name"), ("slow.yaml", "metadata.name")]
-    assert "ms/chat -n serving rolls out in one step" in warnings[0].message
+    assert "ms/chat -n serving has no policy" in warnings[0].message
     assert lint_source(source, pipeline(), is_complete=False) == []
     # Once every workload has a policy, the other one is a spare, which a pass does not mention.
     assert lint_source(source, pipeline(defaultPolicy="slow")) == []

@@ -66,9 +66,9 @@ def short_id(value: str) -> str:
         (CHAT, "proof: Manual, failureThreshold: 5", "failureThreshold", "Manual proof"),
         (
             CHAT,
-            "checks: [errors], steps: [{replicas: 100%, checks: [ttft]}]",
+            "checks: [errors], steps: [{replicas: 100%, checks: []}]",
             "checks[0]",
-            "replace this list",
+            "turns it off",
         ),
         (
             CHAT,

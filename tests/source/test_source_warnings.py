@@ -77,7 +77,7 @@ def test_validate_diff_and_a_pass_show_the_same_warnings(tmp_path):
         "chat.yaml": serving("chat", image="engine:${TAG}"),
         "booster.yaml": manifest(KTHENA, "ModelBooster", "", "gitops-rollout.io/polcy: slow"),
         "job.yaml": manifest("batch/v1", "Job", "", "argocd.argoproj.io/hook: PreSync"),
-        "scale.yaml": KEDA,
+        "scale.yaml": kthena_autoscaler(f"{{disaggregatedTarget: {{targetRef: {TARGET}}}}}"),
         "token.yaml": encrypted(),
         ".argocd-source-chat.yaml": "kustomize: {images: ['engine:7']}\n",
     }

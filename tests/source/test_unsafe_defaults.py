@@ -10,9 +10,6 @@ from tests.source.policy_files import CHAT, files, write
 @pytest.mark.parametrize(
     ("fields", "words", "warns"),
     [
-        ("proof: Cluster, checks: [errors]", "keeps its traffic", True),
-        ("proof: Cluster, checks: [{preset: errors, onFailure: Hold}]", "keeps its traffic", False),
-        ("proof: Manual, checks: [errors]", "keeps its traffic", False),
         ("proof: Manual, replicasFrom: Cluster", "reset the count", True),
         ("proof: Cluster, replicasFrom: Cluster", "reset the count", False),
     ],

@@ -27,6 +27,8 @@ class Derivation:
     """A digest of the inputs whose change outdates it. Empty if it must be derived again."""
     complete: bool = False
     """False until the workload's next revision: it then has only what the policy needs in the meantime."""
+    approvedCapacity: Object | None = None  # noqa: N815
+    """The capacity that the gate showed, if the rollout has since fallen back on the manifest's strategy."""
 
     @property
     def spec(self) -> RolloutSpec:

@@ -21,6 +21,7 @@ from gitops_rollout.cli.selected import SelectedPipeline
 from gitops_rollout.cli.selection import for_each_pipeline
 from gitops_rollout.reconcile.report import json_output
 from gitops_rollout.reconcile.report.failures import failures_of
+from gitops_rollout.reconcile.report.new_defaults import describe_new_defaults, list_underived
 from gitops_rollout.reconcile.report.pass_report import Report
 from gitops_rollout.reconcile.report.printed_commands import complete_commands
 from gitops_rollout.reconcile.report.workload_status import Tense
@@ -81,7 +82,11 @@ def plan(
     """
     with open_for_reading(where) as runner, console.spinner("Planning the next pass"):
         report = complete_commands(runner.preview(datetime.now(UTC)), where.cli_options)
-        origins = runner.policy_origins() if explain_policy else {}
+        underived = list_underived(report.workloads)
+        policies = runner.derive_policies(None if explain_policy else underived)
+    report = replace(report, warnings=(*report.warnings, *describe_new_defaults(underived, policies)))
+    explained = policies if explain_policy else {}
+    origins = {key: () if merged.problems else merged.origins for key, merged in explained.items()}
     formatter = where.formatter(Tense.WOULD)
     if form is OutputFormat.JSON:
         document = json_output.report_json(report, formatter)

@@ -42,6 +42,7 @@ from gitops_rollout.planner.state.time_limits import TimeLimits
 from gitops_rollout.planner.state.veto import Veto, VetoedOffer
 from gitops_rollout.workloads.routes.pools import Pool
 from gitops_rollout.workloads.validation.names import workload_stem
+from gitops_rollout.workloads.values import with_field, without
 
 StoredPartition = int | dict[str, int]
 """A partition as stored in the file: a number for a whole workload, or a map by component."""
@@ -108,6 +109,8 @@ class Accepted:
         It covers the short form, so that approvals which earlier releases recorded stay valid.
         """
         approved: Object = {**SHORT_POLICY.shorten(self.policy), "suspend": False}
+        if self.derived is not None and (capacity := self.derived.approvedCapacity) is not None:
+            approved = with_field(without(approved, ("capacity",)), "capacity", capacity or None)
         gateway = self.parsed_policy.gateway
         if gateway is not None and (gated := gateway.gated) != gateway:
             approved["gateway"] = gated.to_json()

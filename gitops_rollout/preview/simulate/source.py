@@ -129,6 +129,9 @@ class SimulatedSource:
     limits: Limits = field(default_factory=Limits)
     lacks_cluster: bool = False
     """Whether the pipeline is known to observe no cluster."""
+    observes: bool = False
+    """Whether it is known to observe one, which decides the defaults of a policy."""
+    has_metrics: bool | None = None
     warnings: tuple[Problem, ...] = field(init=False, default=())
     """The warning that the simulation leaves the workload's ConfigMaps out, if it does."""
     key: WorkloadKey = field(init=False)
@@ -249,7 +252,11 @@ class SimulatedSource:
         commit = tree.write(NewCommit((), files, "", 0))
         options = ParseOptions(self._kinds())
         source = SourceReader(
-            CachedParser(tree, options, MemoryCache(), self.limits), ("",), allows_cluster_proof=True
+            CachedParser(tree, options, MemoryCache(), self.limits),
+            ("",),
+            allows_cluster_proof=True,
+            defaults_to_cluster_proof=self.observes,
+            has_metrics=self.has_metrics,
         ).read(commit)
         variant = name if replicas is None else f"{name}-{replicas}"
         variant += self.edits.suffix

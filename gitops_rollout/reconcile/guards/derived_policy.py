@@ -1,12 +1,17 @@
-"""Derive a workload's policy when a revision is first offered, with what the cluster shows at that time."""
+"""Derive a workload's policy when a revision is first offered, with what the cluster shows at that time.
+
+Only its capacity changes later, if the room that it counted on does not come.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from datetime import timedelta
 from functools import cache
 
 from gitops_rollout.api.json_values import Object, at, sequence, text, with_at
 from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.gateway import HTTP_ROUTE
+from gitops_rollout.api.policy.strategy import Strategy
 from gitops_rollout.cluster.observe.adoption import find_scaler
 from gitops_rollout.cluster.observe.optional_reads import or_empty
 from gitops_rollout.cluster.observe.read_results import Live, Unreadable
@@ -16,13 +21,21 @@ from gitops_rollout.planner.plan import Plan
 from gitops_rollout.planner.state.gate import targets_former_stable
 from gitops_rollout.planner.state.inputs import Desired, PlanInput
 from gitops_rollout.planner.state.model import State
+from gitops_rollout.planner.state.ready_replicas import ready_units
+from gitops_rollout.planner.state.room import Shortage
+from gitops_rollout.planner.state.timestamps import parse_timestamp
 from gitops_rollout.planner.traffic import routing
 from gitops_rollout.reconcile.guards.surroundings import ClusterReader, Surroundings
+from gitops_rollout.source.derivation.between_offers import describe_subject
+from gitops_rollout.source.derivation.capacity import give_up_surge
 from gitops_rollout.source.derivation.cluster_facts import ClusterFacts
 from gitops_rollout.source.derivation.subject import NO_CLUSTER
 from gitops_rollout.workloads.autoscalers.targets import API_VERSIONS
 from gitops_rollout.workloads.routes.gateway_api.defaults import GATEWAY_GROUP
 from gitops_rollout.workloads.routes.gateway_api.parents import ParentRef
+
+_SURGE_PATIENCE = timedelta(minutes=15)
+"""Longer than other rollouts need to take turns."""
 
 
 def _is_due(inputs: PlanInput, before: State, after: State) -> bool:
@@ -41,10 +54,30 @@ def derive_if_due(
     inputs: PlanInput, before: State, after: State, surroundings: Surroundings
 ) -> Desired | None:
     """Return the desired state with a newly derived policy, if that differs from the one in `inputs`."""
-    if surroundings.derive is None or inputs.desired.policy is None or not _is_due(inputs, before, after):
+    if surroundings.derive is None or inputs.desired.policy is None:
         return None
+    if not _is_due(inputs, before, after):
+        return _without_surge(inputs, after, surroundings) if _has_waited_for_room(inputs, after) else None
     derived = surroundings.derive(_read_facts(inputs, before, surroundings))
     return derived if derived.policy is None or derived.derivation != inputs.desired.derivation else None
+
+
+def _has_waited_for_room(inputs: PlanInput, state: State) -> bool:
+    """Return whether the GPUs that were free for a surge are gone, and no node is on its way."""
+    wait = inputs.observation.capacity_waits.get(state.candidate or "")
+    if wait is None or state.waiting_since is None or state.offered != state.candidate or state.postponed:
+        return False
+    is_long = inputs.now - parse_timestamp(state.waiting_since) >= _SURGE_PATIENCE
+    return is_long and wait.shortage not in (Shortage.NODE_COMING, Shortage.NO_MATCHING_NODE)
+
+
+def _without_surge(inputs: PlanInput, state: State, surroundings: Surroundings) -> Desired | None:
+    source = surroundings.git.source
+    subject = describe_subject(source, inputs.key, surroundings.pipeline.default_policy, state)
+    if (derivation := give_up_surge(subject)) is None:
+        return None
+    merged = source.policy_with(inputs.key, derivation, subject.default_policy)
+    return None if merged.problems else replace(inputs.desired, policy=merged.policy, derivation=derivation)
 
 
 def keep_derivation_due(inputs: PlanInput, before: State, planned: Plan) -> Plan:
@@ -74,8 +107,12 @@ def _read_facts(inputs: PlanInput, state: State, surroundings: Surroundings) -> 
     if cluster.is_unreachable:
         return None
     read_room = _room_reader(cluster, key.namespace)
+    kind = inputs.kind.under(Strategy.PARALLEL)
+    ready = ready_units(kind, state.accepted.controls, inputs.observation, state.stable)
+    counts = kind.counts(state.accepted.controls)
     return ClusterFacts(
         objects,
+        unready={name: max(0, counts.get(name, 0) - count) for name, count in ready.items()},
         find_room=lambda spec: FreeGpus(read_room(), spec),
         scaled=frozenset(key for live in stable if find_scaler(live) or at(live, "spec", "replicas") != 1),
     )
@@ -102,8 +139,9 @@ def _read_gateways(cluster: ClusterReader, surroundings: Surroundings, namespace
     for parent in sorted({ParentRef.read(reference, namespace).namespaced_name for reference in references}):
         for gateway in _found(cluster.get_if_allowed(version, "Gateway", *parent)):
             name = text(at(gateway, "spec", "gatewayClassName"))
-            yield gateway
-            yield from _found(cluster.get_if_allowed(version, "GatewayClass", "", name))
+            yield {**gateway, "kind": "Gateway"}
+            for found in _found(cluster.get_if_allowed(version, "GatewayClass", "", name)):
+                yield {**found, "kind": "GatewayClass"}
 
 
 def _found(live: Live) -> Iterator[Object]:

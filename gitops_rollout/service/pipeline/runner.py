@@ -19,7 +19,7 @@ from gitops_rollout.api.errors import (
     RemoteUnavailable,
     RolloutError,
 )
-from gitops_rollout.api.policy.merge import FieldOrigin
+from gitops_rollout.api.policy.merge import MergedPolicy
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.api.settings.locations import same_repository
 from gitops_rollout.api.settings.settings import Pipeline, Settings
@@ -424,15 +424,15 @@ class PipelineRunner(OutageWatcher):
         report = live.with_sync_status(report)
         return report if count_at is None else live.with_replica_counts(report, count_at)
 
-    def policy_origins(self) -> dict[WorkloadKey, tuple[FieldOrigin, ...]]:
-        """Return, for each workload, where every value of its policy comes from; nothing if it is unknown."""
-        refs = self.source.refs(self._source_ref)
+    def derive_policies(self, keys: Collection[WorkloadKey] | None = None) -> dict[WorkloadKey, MergedPolicy]:
+        """Return the policy for the next revision of these workloads, or of all."""
+        refs = self.source.refs(self._source_ref) if keys is None or keys else {}
         self.source.fetch(refs)
         if not refs:
             return {}
         source = self.reader.read(refs[self._source_ref])
-        policies = ((key, source.policy(key, self.pipeline.default_policy)) for key in sorted(source.specs))
-        return {key: () if merged.problems else merged.origins for key, merged in policies}
+        wanted = sorted(source.specs.keys() if keys is None else source.specs.keys() & keys)
+        return {key: source.policy(key, self.pipeline.default_policy) for key in wanted}
 
     def probe(self, report: Report) -> Report:
         """Add the failures that read-only checks of the forge and the cluster find to a previewed report."""

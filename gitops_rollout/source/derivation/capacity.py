@@ -8,9 +8,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
+from gitops_rollout.api.json_values import Object, mapping
 from gitops_rollout.api.policy.amounts import Amount
+from gitops_rollout.api.policy.derivation import Derivation
 from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
-from gitops_rollout.api.policy.strategy import STOP_FIRST, Capacity, Strategy
+from gitops_rollout.api.policy.strategy import STOP_FIRST, Capacity, Strategy, is_parallel
 from gitops_rollout.api.text.wording import plural
 from gitops_rollout.api.workload import Spec, Thresholds
 from gitops_rollout.planner.strategies.parallel.downtime import find_workers, undividable_workers
@@ -44,7 +46,7 @@ def fit_capacity(subject: Subject, canary: Canary) -> Iterator[Canary]:
         earlier = subject.earlier.spec
         is_recreated = earlier.strategy is _RECREATE and _may_stop_first(subject)
         yield _with_capacity(subject, canary, STOP_FIRST if is_recreated else earlier.capacity)
-    elif _may_stop_first(subject) and subject.kind.declines_surge(spec):
+    elif _may_stop_first(subject) and subject.kind.declines_surge(spec) and _allows_downtime(subject):
         yield _with_note(_stop_first(subject, canary), f"Its manifest allows no surge, so {_DOWNTIME}.")
     else:
         yield _avoid_conflicts(subject, canary, _fit_room(subject, canary))
@@ -52,6 +54,22 @@ def fit_capacity(subject: Subject, canary: Canary) -> Iterator[Canary]:
         yield replace(canary, lacks_room=True)
         if "strategy" not in written and subject.kind.declines_surge(spec) and _keeps_name(subject):
             yield _stop_first(subject, canary)  # Parallel is impossible, and the manifest agrees
+
+
+def give_up_surge(subject: Subject) -> Derivation | None:
+    """Return the stored derivation with the capacity that needs no spare GPU; None if there is no such."""
+    stored = subject.earlier
+    if stored is None or not stored.complete or "capacity" in subject.written or _is_autoscaled(subject):
+        return None
+    strategy = subject.written.get("strategy") or stored.spec.strategy
+    if (
+        not is_parallel(strategy)
+        or stored.spec.capacity.forbids_surge
+        or not (count := _count_dispensable(subject))
+    ):
+        return None
+    fields: Object = {**stored.fields, "capacity": {"maxSurge": 0, "maxUnavailable": count}}
+    return replace(stored, fields=fields, approvedCapacity=mapping(stored.fields.get("capacity")))
 
 
 def _with_capacity(subject: Subject, canary: Canary, capacity: Capacity) -> Canary:
@@ -78,7 +96,7 @@ def _fit_room(subject: Subject, canary: Canary) -> Canary:
     room = subject.cluster.find_room(spec) if subject.cluster.find_room else None
     if room is None or not (found := room.describe()):
         return _fit_unknown_room(subject, canary, is_read=room is not None)
-    own: Counter[str] = Counter()
+    own = Counter(subject.cluster.unready)
     if spec.key not in subject.cluster.workloads and subject.cluster.served:
         own.update(kind.counts(spec.controls))
         found += f"; it is not running yet, and needs {canary.size.gpus} itself"
@@ -185,7 +203,8 @@ def _allows_downtime(subject: Subject) -> bool:
     """Return whether the manifest's own strategy stops each worker that two revisions cannot share."""
     kind, spec = subject.parallel_kind, subject.running_spec
     unavailable = subject.kind.count_unavailable(spec)
-    return all(unavailable.get(name) for name in undividable_workers(kind, spec))
+    stops_all = all(unavailable.get(name) for name in undividable_workers(kind, spec))
+    return stops_all and not subject.wishes.refuses_downtime
 
 
 def _is_autoscaled(subject: Subject) -> bool:

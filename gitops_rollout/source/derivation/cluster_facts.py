@@ -43,6 +43,8 @@ class ClusterFacts:
     optional: Mapping[str, tuple[Object, ...]] = field(default_factory=dict)
     """Nodes, pods, quotas, queues and other objects by kind, as far as they may be read."""
     find_room: Callable[[Spec], Room] | None = None
+    unready: Thresholds = field(default_factory=dict)
+    """For a single workload: the replicas of its stable revision that may still need their GPUs."""
     scaled: frozenset[WorkloadKey] = frozenset()
     """The workloads whose count is known to be set in the cluster, with or without an autoscaler."""
     _version: str = ""

@@ -27,6 +27,7 @@ class Wishes:
 
     spare_gpus: int | None = None
     accepts_downtime: bool = False
+    refuses_downtime: bool = False
     avoids_conflicts: bool = False
     """Whether stable may stop first if its pods are in the way, although its manifest does not allow that."""
     exported: Sequence[Engine] | None = None

@@ -98,7 +98,7 @@ class PolicyUse:
     @property
     def is_manual(self) -> bool:
         """Whether the proof is certainly Manual. Its default depends on the settings."""
-        known = self.observed is not None or bool(self.documents_that_set("proof"))
+        known = self.observed is False or bool(self.documents_that_set("proof"))
         return known and self.policy.proof is Proof.MANUAL
 
     @property

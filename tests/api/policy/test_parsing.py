@@ -94,9 +94,9 @@ def test_omitted_fields_stay_unset(spec: str) -> None:
         ("{steps: [{name: stable-policy, replicas: 100%}]}", "steps[0].name", "POLICY_INVALID"),
         ("{steps: [{name: all}]}", "steps[0].replicas", "POLICY_INVALID"),
         ("{steps: [null]}", "steps[0].replicas", "POLICY_INVALID"),
-        ("{steps: [{replicas: 100%, gate: Automatic}]}", "steps[0].gate", "POLICY_INVALID"),
-        ("{gate: Automatic}", "gate", "POLICY_INVALID"),
-        ("{deletion: Automatic}", "deletion", "POLICY_INVALID"),
+        ("{proof: Manual, steps: [{replicas: 100%, gate: Automatic}]}", "steps[0].gate", "POLICY_INVALID"),
+        ("{proof: Manual, gate: Automatic}", "gate", "POLICY_INVALID"),
+        ("{proof: Manual, deletion: Automatic}", "deletion", "POLICY_INVALID"),
         ("{deletion: true}", "deletion", "POLICY_INVALID"),
         ("{soak: 30}", "soak", "POLICY_INVALID"),
         ("{suspend: maybe}", "suspend", "POLICY_INVALID"),
@@ -119,7 +119,7 @@ def test_all_problems_are_reported_and_typos_get_a_suggestion() -> None:
 
 
 def test_refusal_of_an_automatic_gate_mentions_manual_proof() -> None:
-    _, problems = read_policy(document("{gate: Automatic}"))
+    _, problems = read_policy(document("{proof: Manual, gate: Automatic}"))
     assert "the proof is Manual" in problems[0].message
 
 

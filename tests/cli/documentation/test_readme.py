@@ -1,5 +1,7 @@
 """The README's policy for a Deployment leads to the pull request that it quotes."""
 
+import pytest
+
 from gitops_rollout.output.gates.metadata import GateBranch, parse_gate_metadata
 from gitops_rollout.output.gates.text.pull_request_body import render_pull_request
 from tests import gitrepo
@@ -44,15 +46,16 @@ class ScriptedEngine:
         return next(scripted, ("Paris, 12", 0.8))
 
 
+@pytest.mark.derived
 def test_policy_stops_changed_answers_with_the_quoted_pull_request(tmp_path, monkeypatch):
     with single_replica.open_owner(tmp_path, monkeypatch) as owner:
         monkeypatch.setattr(single_replica, "Engine", lambda **_: ScriptedEngine(ANSWERS[owner.started[-1]]))
         monkeypatch.setattr(owner, "write_policy", lambda: owner.commit({"specs/rollout.yaml": DEPLOYMENT}))
         owner.adopt(replicas=4, tag="0.10.1")
         owner.write("0.10.2", replicas=4)
-        owner.run_until(lambda: owner.gates() and "distance" in owner.gate_text(), merging=False)
+        owner.run_until(lambda: owner.gates() and "distance" in owner.gate_text())
         message = gitrepo.git(owner.output, "log", "-1", "--format=%B", owner.gates()[0])
-    assert owner.answered == {"0.10.1"}
+    assert (owner.answered, owner.merges) == ({"0.10.1"}, 1)
 
     request = render_pull_request(GateBranch("", "", parse_gate_metadata(message), message), 0)
     written = [f"**{request.title}**", *request.body.splitlines()]

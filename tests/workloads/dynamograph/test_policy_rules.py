@@ -66,7 +66,6 @@ NEEDS = [
         "routerPolicy",
         "decode is not a router",
     ),
-    (replace(NEW_GRAPH, renames=False), "strategy", "write renames: Accepted"),
     (replace(NEW_GRAPH, strategy=None, steps=(STEP_ALL,)), "gateway", "write strategy: Parallel"),
     (replace(WHOLE, gateway=replace(ROUTE, replaces="chat")), "route", "write strategy: Parallel"),
     (replace(WHOLE, steps=STEPS), "steps", "updates the graph in one step"),

@@ -28,8 +28,8 @@ def test_parallel_and_new_graph_both_mean_one_object_per_revision(strategy: Stra
     assert MODEL_SERVING.under(strategy).parallel is not None
 
 
-def test_policy_must_accept_the_rename() -> None:
-    assert faults(Policy(strategy=Strategy.PARALLEL)) == ["strategy"]
+def test_policy_need_not_accept_the_rename() -> None:
+    assert faults(Policy(strategy=Strategy.PARALLEL)) == []
     assert faults(ACCEPTED) == []
 
 

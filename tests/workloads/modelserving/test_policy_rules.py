@@ -15,7 +15,6 @@ from tests.workloads.modelserving.manifests import accepted, serving
 REFUSED = [
     (Policy(strategy=Strategy.WHOLE), "strategy"),
     (Policy(strategy=Strategy.NEW_GRAPH), "strategy"),
-    (Policy(renames=True), "renames"),
     (Policy(capacity=Capacity(max_surge=Amount(1))), "capacity"),
     (Policy(release_groups=(ReleaseGroup(name="g", components=("decode",)),)), "releaseGroups"),
     (Policy(contracts=(Contract.between("router", "worker", "x/1"),)), "compatibility"),

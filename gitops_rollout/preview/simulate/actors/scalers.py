@@ -11,7 +11,7 @@ from math import ceil
 
 from gitops_rollout.api.json_values import at
 from gitops_rollout.api.workload import WHOLE
-from gitops_rollout.planner.phases.source_spec.replica_ownership import counts_to_release
+from gitops_rollout.planner.phases.source_spec.replica_ownership import counts_to_release, is_count_derived
 from gitops_rollout.preview.simulate.cluster import controller_counts
 from gitops_rollout.preview.simulate.cluster.manifests import KindAndName, Manifest
 from gitops_rollout.preview.simulate.source import BEFORE
@@ -44,6 +44,8 @@ class Scalers:
         stable = state.graph(state.stable) if state is not None else None
         if state is None or (stable is not None and stable.name != manifest.object_name):
             return
+        if is_count_derived(snapshot.kind, state):
+            return  # there is no gate, so nobody runs its command
         for component in counts_to_release(snapshot.kind, state):
             self.world.cluster.scale(manifest, component, self._count(manifest, component))
 

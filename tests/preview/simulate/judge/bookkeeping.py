@@ -6,7 +6,7 @@ from gitops_rollout.api.hold import HoldKind
 from gitops_rollout.api.semantics.canonical import forms_equal
 from gitops_rollout.planner.state.approvals import TRAFFIC_SUFFIX, RolloutApproval
 from gitops_rollout.planner.state.facts import LIVE, Answer, Fact, FactType, Observation
-from gitops_rollout.planner.state.gate import rollout_steps
+from gitops_rollout.planner.state.gate import ATTACH, rollout_steps
 from gitops_rollout.planner.state.model import State
 from gitops_rollout.planner.state.partition_math import lowest_partition
 from gitops_rollout.planner.strategies.own_sizes import controls_of, counted_revision
@@ -32,7 +32,9 @@ def record_commit(
         ledger = replace(ledger, approved_revisions=ledger.approved_revisions | rendered)
     merged = after.folder.file.approved if after.folder.file and not by_service else None
     if merged is not None and "policy" in merged.allows:
-        approval = RolloutApproval(merged.attempt, merged.revision, str(merged.allows["policy"]))
+        # The gate that takes a derived route over shows and approves the offered revision.
+        revision = state.offered if merged.step == ATTACH and state is not None else merged.revision
+        approval = RolloutApproval(merged.attempt, revision, str(merged.allows["policy"]))
         ledger = replace(ledger, approved_rollouts=ledger.approved_rollouts | {approval})
     if state is None:
         return ledger
@@ -48,7 +50,7 @@ def record_commit(
     if before is not None and before.state is not None:
         ledger = _carry_approvals(ledger, before.state, state)
     ledger = replace(
-        ledger, approved_revisions=ledger.approved_revisions | (rendered & approved_by_policy(state))
+        ledger, approved_revisions=ledger.approved_revisions | (rendered & approved_by_policy(state, ledger))
     )
     # Track the lowest partitions of the objects that run a new revision, until the rollout ends.
     lowest = ledger.lowest_partitions

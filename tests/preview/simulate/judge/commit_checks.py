@@ -456,9 +456,11 @@ def _is_automatic_advance(change: CommitChange, old: State, new: State) -> bool:
     return bool(taken) and all(_needs_no_merge(change, new, step) for step in taken)
 
 
-def approved_by_policy(state: State) -> frozenset[str]:
-    """Return the offered revision if its first step needs no merge (`gate: Automatic`)."""
-    automatic = uses_cluster_proof(state) and state.accepted.parsed_policy.steps[0].gate is GateMode.AUTOMATIC
+def approved_by_policy(state: State, ledger: Ledger) -> frozenset[str]:
+    """Return the offered revision if its first step is automatic, or the merge of its route covers that."""
+    gate = state.accepted.parsed_policy.steps[0].gate
+    is_covered = gate is GateMode.ONCE and state.rollout_approval in ledger.approved_rollouts
+    automatic = uses_cluster_proof(state) and (gate is GateMode.AUTOMATIC or is_covered)
     return frozenset({state.offered} if automatic and state.offered is not None else ())
 
 
@@ -578,7 +580,7 @@ def only_approved_revisions_are_published(change: CommitChange) -> str:
         return ""
     old, new = states
     known = {old.stable, new.stable, old.candidate, *map(change.revision_of, change.before.workloads)}
-    known |= change.ledger.approved_revisions | approved_by_policy(new)
+    known |= change.ledger.approved_revisions | approved_by_policy(new, change.ledger)
     unapproved = sorted(
         set(map(change.revision_of, change.after.workloads)) - {name for name in known if name}
     )

@@ -243,9 +243,8 @@ def test_manual_attach_then_edits_that_need_a_gate_or_a_detach(tmp_path):
 
 def test_refusal_of_the_smallest_policy_names_all_that_is_missing():
     (problem,) = resolve(in_place(EXAMPLE), Kthena.V1_0).problems
-    assert "Write strategy: Parallel and renames: Accepted" in problem.message
-    (problem,) = resolve(with_spec(EXAMPLE, "rollout.yaml", renames=None), Kthena.V1_0).problems
-    assert problem.message.endswith("write renames: Accepted")
+    assert "Write strategy: Parallel, or" in problem.message
+    assert not resolve(with_spec(EXAMPLE, "rollout.yaml", renames=None), Kthena.V1_0).problems
 
 
 @pytest.mark.slow

@@ -1,0 +1,1 @@
+"""Workloads without a policy, or with the shortest one."""
