@@ -11,10 +11,8 @@ from unittest.mock import patch
 
 import pytest
 
-DERIVING = tuple(
-    f"tests/{name}"
-    for name in ("bench", "defaults", "manual", "node", "project", "sdk", "setup", "trial", "upgrade")
-)
+_FOLDERS = ("bench", "defaults", "manual", "node", "project", "sdk", "setup", "stories", "trial", "upgrade")
+DERIVING = tuple(f"tests/{name}" for name in _FOLDERS)
 
 
 @contextmanager

@@ -15,7 +15,6 @@ from gitops_rollout.preview.simulate.faults import Faults
 from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
 from tests.defaults.manifests import GRAPH, autoscaler, others, workload
 from tests.preview.simulate.judge.runs import prepare_simulation
-from tests.preview.simulate.support.full_cluster import play
 from tests.reconcile.support.deployments import dump
 
 STRATEGIES = {
@@ -76,6 +75,12 @@ class Case:
             return 1
         return {"default": self.replicas // 4, "no surge": 1, "Recreate": self.replicas}[self.strategy]
 
+    @property
+    def has_known_fault(self):
+        """An autoscaled Deployment waits unless there is room for both revisions in full."""
+        is_short = self.spare_gpus < self.replicas and (self.spare_gpus or self.stopped_by_kubectl)
+        return self.kind == "Deployment" and self.is_autoscaled and self.revision == "good" and bool(is_short)
+
     def source(self):
         count = self.replicas if self.writes_count else None
         manifests = {
@@ -94,19 +99,41 @@ class Case:
         )
 
 
-def find_faults(case):
-    faults = Faults(**FAULTS[case.revision], low_traffic=int(not case.has_requests))
-    simulation = prepare_simulation(
-        case.source(), faults, spare_gpus=case.spare_gpus, load_time=timedelta(minutes=5)
+def prepare(case):
+    return prepare_simulation(
+        case.source(), Faults(), spare_gpus=case.spare_gpus, load_time=timedelta(minutes=5)
     )
-    snapshots = [snapshot for snapshot in play(simulation) if snapshot.state]
+
+
+def play(case, simulation):
+    """Yield the snapshots since the change. The revision stays as bad as it is, and nobody retries it."""
+    world = simulation.world
+    if not case.writes_count:
+        world.controller.scale(case.replicas)
+    *_, changed = simulation.begin()
+    yield changed
+    world.faults = Faults(**FAULTS[case.revision], low_traffic=int(not case.has_requests))
+    yield from simulation._calm()
+    simulation.conclude()
+
+
+def find_faults(case):
+    simulation = prepare(case)
+    snapshots = list(play(case, simulation))
     world, first, last = simulation.world, snapshots[0].state, snapshots[-1].state
-    found = [f"{each.invariant.id}: {each.description}" for each in dict.fromkeys(world.monitor.violations)]
+    must_end = case.revision == "good" and (case.spare_gpus or case.stopped_by_kubectl)
+    # Pods that crash after they were ready are missing under `kubectl apply` too.
+    excused = ("rollout-ends", *["update-respects-max-unavailable"] * (case.revision == "crashing"))
+    found = [
+        f"{each.invariant.id}: {each.description}"
+        for each in dict.fromkeys(world.monitor.violations)
+        if each.invariant.id not in excused
+    ]
     if case.revision != "good":
-        return found + (["it has become stable"] if last.stable != first.stable else [])
+        is_promoted = any(snapshot.state.stable != first.stable for snapshot in snapshots)
+        return found + (["it has become stable"] if is_promoted else [])
     merges = [snapshot.description for snapshot in snapshots if snapshot.description.startswith("merges")]
-    has_finished = last.stable != first.stable and last.phase is RolloutPhase.IDLE
-    if not has_finished and (case.spare_gpus or case.stopped_by_kubectl):
+    if must_end and (last.stable == first.stable or last.phase is not RolloutPhase.IDLE):
         found.append(f"it does not finish: {simulation.unfinished_reason}")
     if len(merges) > 1:
         found.append(f"it takes {merges}")

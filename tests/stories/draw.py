@@ -31,6 +31,7 @@ def draw_story(seed, log=None):
         newer=random.choice(["Wait", "Replace"]),
         steps=random.choice("12"),
         check=random.choice(["none", "none", "external"]),
+        policy=Random(-seed - 1).choice(["written", "short"]),
     )
     story = Story(random.choice(_SHAPES), setup)
     events = []

@@ -95,6 +95,7 @@ def _policy(setup):
         "strategy": setup.strategy.replace("Routed", "Parallel"),
         "steps": steps,
         "soak": "0s",
+        "checks": [],
         "gate": setup.gate,
         "proof": "Cluster" if setup.observes else "Manual",
         "onNewRevision": setup.newer,
@@ -102,7 +103,21 @@ def _policy(setup):
     }
     if policy["strategy"] == "Parallel":
         policy["renames"] = "Accepted"
-    return policy | ({"route": "Service/chat"} if setup.strategy == "Routed" else {})
+    policy["route"] = "Service/chat" if setup.strategy == "Routed" else []
+    derived = set(_list_derived(setup)) if setup.policy == "short" else set()
+    return {name: value for name, value in policy.items() if name not in derived}
+
+
+def _list_derived(setup):
+    yield "proof"
+    if setup.gate == ("Once" if setup.observes else "Merge"):
+        yield "gate"
+    if setup.gate != "Automatic":
+        yield "renames"
+    if setup.strategy != "Routed" or setup.observes:
+        yield "route"
+        if setup.strategy != "Recreate":
+            yield "strategy"
 
 
 def _dump(values):

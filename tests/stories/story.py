@@ -29,6 +29,8 @@ class Setup:
     steps: str = "2"
     check: str = "none"
     """`external` adds a check to the first step."""
+    policy: str = "written"
+    """`short` leaves out the fields that are derived with the same value."""
     kustomize: str = "stand-in"
     """`real` runs the program."""
 

@@ -37,6 +37,8 @@ class Engines:
     models: tuple[str, ...] = ()
     failing: dict[str, int] = field(default_factory=dict)
     """For a faulty image, every how many streams one reports an error."""
+    answers: dict[str, str] = field(default_factory=dict)
+    """The text of the images that do not answer with their name."""
 
     @contextmanager
     def __call__(self, pod: Any, address: str) -> Iterator[None]:
@@ -49,7 +51,7 @@ class Engines:
     async def _start(self, pod: Any, address: str) -> web.AppRunner:
         name, container = pod["metadata"]["name"], pod["spec"]["containers"][0]
         image = container["image"]
-        numbers = count()
+        answer, numbers = self.answers.get(image, image), count()
 
         async def complete(request: web.Request) -> web.StreamResponse:
             body = await request.json()
@@ -57,11 +59,11 @@ class Engines:
             if body.get("stream"):
                 fails = image in self.failing and next(numbers) % self.failing[image] == 0
                 if "messages" in body:
-                    return await _stream(request, [image], "stop", fails=fails)
+                    return await _stream(request, [answer], "stop", fails=fails)
                 return await _stream(request, [" word"] * body["max_tokens"], "length", fails=fails)
             await asyncio.sleep(self.latency_seconds)
-            message = {"role": "assistant", "content": image}
-            choice = {"text": image, "message": message, "finish_reason": "stop"}
+            message = {"role": "assistant", "content": answer}
+            choice = {"text": answer, "message": message, "finish_reason": "stop"}
             usage = {"prompt_tokens": 1, "completion_tokens": 1, "total_tokens": 2}
             return web.json_response(
                 {"id": name, "model": body["model"], "choices": [choice], "usage": usage}

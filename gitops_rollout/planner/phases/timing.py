@@ -263,7 +263,7 @@ def find_unknown_policy(desired: Desired, state: State) -> Hold | None:
     # The default proof depends on the pipeline.
     accepted = state.accepted.parsed_policy
     if accepted != copy.replace(BUILT_IN_POLICY, proof=accepted.proof):
-        return None
+        return _find_refused_defaults(desired, state)
     if desired.presence is not Presence.PRESENT:
         remedy = "fix or restore the spec"
         message = f"its policy, which is unknown without a valid spec: {remedy}"
@@ -271,6 +271,15 @@ def find_unknown_policy(desired: Desired, state: State) -> Hold | None:
         remedy = "fix it, or remove the reference to it"
         message = f"its policy, which has never been readable: {remedy}"
     return Hold(HoldKind.POLICY_UNREADABLE, message, remedy=remedy)
+
+
+def _find_refused_defaults(desired: Desired, state: State) -> Hold | None:
+    """Hold a first rollout whose fields cannot be derived. The accepted policy has none of them."""
+    wanted, stored = desired.derivation, state.accepted.derived
+    if state.candidate is not None or not (wanted and wanted.complete) or (stored and stored.complete):
+        return None
+    remedy = "correct it as the error says"
+    return Hold(HoldKind.POLICY_UNREADABLE, f"its policy, which is refused: {remedy}", remedy=remedy)
 
 
 def cleanup_deadline(inputs: PlanInput, builder: PlanBuilder, gate: Gate | None) -> datetime | None:

@@ -149,7 +149,8 @@ def _weigh_doubts(inputs: PlanInput, builder: PlanBuilder, gate: Gate) -> Unatte
         return UnattendedDecision(authorities)
     approvals = builder.approvals
     loss = approvals.loss if gate.step == gates.COMPLETE else approvals.loss_before_end
-    loss = loss if promotion.is_rollout_gate(gate) else None
+    if not promotion.is_rollout_gate(gate) or (loss is ApprovalLoss.RENAMES and not authorities):
+        loss = None
     objection = inputs.desired.objection if loss is None else _describe_loss(state, loss)
     # A change of the router policy cannot be merged, and moves neither pods nor traffic.
     if objection is not None and gate.step not in gates.POLICY_CHANGES:

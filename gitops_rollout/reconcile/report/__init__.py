@@ -12,5 +12,5 @@ writes the service's log, and `failures` stores the last pass's failures in the 
   each revision's pods and traffic. `pipeline_groups` finds a workload in the other pipelines.
 - Explanations: `room_wait` describes a wait for room, and `merge_reasons` lists the reasons for an extra
   merge. `summaries` rewords a stored summary for display. `due_rollback` describes a rollback that
-  cannot be pushed.
+  cannot be pushed, and `new_defaults` the defaults that a next revision gets.
 """

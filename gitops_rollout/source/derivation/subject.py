@@ -125,7 +125,8 @@ class Subject:
     @property
     def lacks_count(self) -> bool:
         controls = self.spec.controls
-        return WHOLE in self.kind.counts(controls) and WHOLE not in self.kind.written_counts(controls)
+        has_one = WHOLE in self.kind.counts(controls) and WHOLE in self.parallel_kind.counts(controls)
+        return has_one and WHOLE not in self.kind.written_counts(controls)
 
     @cached_property
     def planned(self) -> frozenset[str]:

@@ -21,10 +21,11 @@ def first_rollout_notices(context: GateContext, gate: Gate) -> Iterator[str]:
     is_first = starts_with_route(gate) or (gate.partition is not None and not state.approvals.once)
     if is_first and state.needs_rename and stable is not None and offered is not None:
         strategy = "Recreate" if context.kind.needs_opt_in else "InPlace" if _has_groups(context) else "Whole"
+        cost = ". All replicas then stop before the new ones start" if context.kind.needs_opt_in else ""
         yield (
             f"{FIRST_ROLLOUT_PREFIX}the new revision runs as {offered.name}, and afterwards no "
             f"{context.kind.kind} is named {stable.name}. To keep that name, write `strategy: {strategy}` in "
-            "its policy instead of merging"
+            f"its policy instead of merging{cost}"
         )
     if starts_with_route(gate) and (route := routing.wanted_route(state)) is not None:
         yield (

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from gitops_rollout.output.gates.metadata import GateBranch
 from gitops_rollout.output.gates.text.context import DETAILS_HEADING
 from gitops_rollout.output.gates.text.downtime_notice import DOWNTIME_LABEL, DOWNTIME_PREFIX
+from gitops_rollout.output.gates.text.first_rollout_notice import FIRST_ROLLOUT_PREFIX
 from gitops_rollout.output.gates.text.member_summary import MemberSummary, read_member_summary
 from gitops_rollout.output.gates.text.message_layout import (
     OUTPUT_TRAILER,
@@ -27,7 +28,14 @@ No namespace can have this name.
 """
 _Summaries = Sequence[tuple[str, MemberSummary]]
 """Each member's name and summary."""
-_NOTICE_ORDER = (DOWNTIME_PREFIX, RETRY_PREFIX, WEAKENED_PREFIX, ROLLBACK_PREFIX, WARNING_PREFIX)
+_NOTICE_ORDER = (
+    DOWNTIME_PREFIX,
+    FIRST_ROLLOUT_PREFIX,
+    RETRY_PREFIX,
+    WEAKENED_PREFIX,
+    ROLLBACK_PREFIX,
+    WARNING_PREFIX,
+)
 
 
 def render_group_message(members: Sequence[GateBranch]) -> str:

@@ -1,0 +1,78 @@
+"""What each field means if it is left out."""
+
+import pytest
+
+from gitops_rollout.api.controllers import Kthena
+from gitops_rollout.api.policy.strategy import Strategy
+from gitops_rollout.preview.simulate.source import AFTER, BEFORE, SimulatedSource
+from gitops_rollout.source.derivation.derive import derive_policy
+from gitops_rollout.source.derivation.subject import Subject
+from tests.defaults.manifests import GRAPH, autoscaler, others, workload
+from tests.reconcile.support.deployments import dump
+
+SERVING = "ModelServing"
+
+
+def derive(kind, text, *, kthena=Kthena.V1_1, has_metrics=False, **spec):
+    manifests = dict.fromkeys((BEFORE, AFTER), dump(workload(kind, "a", **spec)).encode())
+    names, files = dict.fromkeys(manifests, "workload.yaml"), {"others.yaml": text.encode()} if text else {}
+    source = SimulatedSource(manifests, names, files, kthena, observes=True, has_metrics=has_metrics)
+    merged = derive_policy(Subject(source.state(AFTER).parsed, source.key)).merged
+    assert not merged.problems
+    return merged
+
+
+@pytest.mark.parametrize(
+    ("kind", "way", "options", "strategy", "route"),
+    [
+        (SERVING, "ModelRoute", {}, None, "ModelRoute/chat"),
+        (SERVING, "ModelRoute", {"kthena": Kthena.V1_0}, "Parallel", "ModelRoute/chat"),
+        (SERVING, "Service", {}, "Parallel", "Service/chat"),
+        (SERVING, "none", {}, None, None),
+        ("Deployment", "HTTPRoute", {}, "Parallel", "HTTPRoute/models"),
+        ("Deployment", "none", {}, "Parallel", None),
+        (GRAPH, "HTTPRoute", {}, "Parallel", "HTTPRoute/models"),
+    ],
+)
+def test_strategy_and_route(kind, way, options, strategy, route):
+    fields = derive(kind, others(kind, way), **options).derivation.fields
+    assert (fields.get("strategy"), fields.get("route"), fields["gate"]) == (strategy, route, "Once")
+    assert len(fields["steps"]) > 1
+
+
+def test_route_to_a_service_gets_no_pool():
+    assert derive(SERVING, others(SERVING, "HTTPRoute")).derivation.fields["gateway"]["backend"] == "Service"
+
+
+@pytest.mark.parametrize(
+    ("has_metrics", "written", "names"),
+    [
+        (False, {}, {"probe"}),
+        (True, {}, {"probe", "errors", "ttft", "itl", "answers"}),
+        (True, {"checks": []}, set()),
+        (True, {"checks": ["errors"]}, {"errors"}),
+    ],
+)
+def test_checks(has_metrics, written, names):
+    policy = derive(SERVING, others(SERVING, "ModelRoute", **written), has_metrics=has_metrics).policy
+    assert {check.name for step in policy.steps for check in step.checks} == names
+
+
+def test_checks_of_a_step_add_to_the_derived_ones():
+    steps = [{"replicas": 1, "checks": [{"name": "evaluation", "external": True}]}, "100%"]
+    first, last = derive(SERVING, others(SERVING, "ModelRoute", steps=steps)).policy.steps
+    assert {check.name for check in first.checks} == {"probe", "evaluation"}
+    assert {check.name for check in last.checks} == {"probe"}
+
+
+def test_written_fields_win():
+    written = {"route": [], "strategy": "Parallel", "gate": "Merge", "steps": ["100%"], "soak": "1m"}
+    merged = derive(SERVING, others(SERVING, "ModelRoute", **written))
+    assert not merged.derivation.fields.keys() & written.keys()
+    assert (merged.policy.gateway, merged.policy.strategy) == (None, Strategy.PARALLEL)
+
+
+@pytest.mark.parametrize(("kind", "is_scaled"), [(SERVING, True), (SERVING, False), (GRAPH, False)])
+def test_only_an_autoscaler_takes_the_count(kind, is_scaled):
+    fields = derive(kind, others(kind, "none", *[autoscaler(kind)] * is_scaled)).derivation.fields
+    assert fields.get("replicasFrom") == ("Cluster" if is_scaled else None)
