@@ -62,7 +62,6 @@ def short_id(value: str) -> str:
         (CHAT, f"{PARALLEL}, {ROUTE}, steps: [4, 100%]", "steps[1]", "already takes all the traffic"),
         (serving(), "checks: [ttft]", "checks[0]", "write engine"),
         (serving(image="lmsysorg/sglang:1"), "checks: [ttft, truncated]", "checks[1]", "has no metric"),
-        (CHAT, "proof: Manual, checks: [{preset: itl, onFailure: Rollback}]", "checks[0]", "Manual proof"),
         (CHAT, "proof: Manual, failureThreshold: 5", "failureThreshold", "Manual proof"),
         (
             CHAT,

@@ -25,5 +25,7 @@ class Circumstances:
     """Whether no pod may be made to load a model."""
     max_padding: int = 0
     """The longest prompt, if stable's recording has no longer one."""
+    has_stopped_stable: bool = False
+    """Whether the rollout itself has stopped a stable that worked, so that unsound answers fail alone."""
     is_repeated: bool = False
     """Whether an earlier run has passed, whose comparison with stable still holds."""

@@ -22,6 +22,7 @@ from gitops_rollout.checks.probe.remedies import choose_remedies
 from gitops_rollout.checks.probe.replies import Reply, excerpt
 from gitops_rollout.checks.probe.stages import OnStage, Stage
 from gitops_rollout.planner.state.facts import Answer, Finding
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 
 _ONLY_LISTS = "only the lists of models were compared, because its decode pods need a prefill pod to answer"
 MIN_KEY_LENGTH = 8
@@ -80,7 +81,9 @@ def _probe(
         return Finding(Answer.UNKNOWN, reason, is_measuring=True)
     if listing.outcome is not Outcome.PASSED:
         finding = conclude_probe(probe, listing, choose_remedies(probe).no_list)
-        return replace(finding, fails_most_requests=listing.never_served)
+        has_other_api = finding.answer is Answer.UNKNOWN and candidate.status in (404, 405)
+        cause = Inconclusive.NO_VERDICT if has_other_api else None
+        return replace(finding, fails_most_requests=listing.never_served, inconclusive=cause)
     # A stable without models is broken, and must not keep its fix from being tested.
     models = conversation.required_models(stable if stable.models else candidate)
     if not models:

@@ -35,7 +35,7 @@ def record_stable(
         blank = replace(blank, openPorts=_list_open_ports(client, client.candidate))
         target = _avoid_login(client, client.candidate)
         if target is None:
-            return _ONLY_PROXY
+            return replace(blank, obstacle=_ONLY_PROXY.description)
         recorder = Recorder(replace(client, candidate=target).send)
         result = run_probe(
             probe,
@@ -80,6 +80,10 @@ def probe_candidate(  # noqa: PLR0913  # half are keywords
         result = OUT_OF_TIME
     except RateLimited as error:
         result = Finding(Answer.UNKNOWN, str(error))
+    is_alone = client.stable is None and not (answers and answers.replies)
+    must_be_sound = is_alone and circumstances is not None and circumstances.has_stopped_stable
+    if must_be_sound and result.is_broken and result.inconclusive is None:
+        result = replace(result, answer=Answer.NO)
     alone = "" if client.stable or answers else " (stable has no Ready pod, so only the candidate was called)"
     description = client.mask(result.description + alone)
     return replace(result, description=description, untested=client.mask(result.untested))

@@ -279,6 +279,8 @@ def _find_circumstances(
     has_crashed = earlier is not None and earlier.failsOnLogprobs
     return Circumstances(
         logprobs_risk="the engine has crashed on them" if has_crashed else find_logprobs_risk(*specs),
+        has_stopped_stable=(state.runs_without_stable or not state.has_route)
+        and not (state.lostStable or state.brokenStable),
         is_repeated=bool(state.current_quiet_steps),
         load_obstacle=find_load_obstacle(finder, stable_serves=stable is not None),
         error_limit=_choose_error_limit(state.accepted.parsed_policy),

@@ -33,7 +33,7 @@ _IN_ROLLOUT = Remedies(
     no_model_info=f"let the pod answer GET {Api.MODEL_INFO} at the route's port, or remove the probe",
     no_list="repair stable, or remove the probe if it has no OpenAI-style API",
     too_few_answers="raise the probe's timeout if the pods are busy, or else abort or pass the check",
-    nothing_to_compare="there is no answer of stable to compare; pass the check if that is intended",
+    nothing_to_compare="there is no answer of stable to compare",
 )
 _STANDALONE = Remedies(
     no_key="check the API key",

@@ -168,7 +168,7 @@ class Finding:
     is_outage: bool = field(default=False, kw_only=True, compare=False)
     """Whether a metric check is undecided because Prometheus does not answer."""
     inconclusive: Inconclusive | None = field(default=None, kw_only=True)
-    """Set if more time will not decide a metric check."""
+    """Set if more time will not decide a check."""
     untested: str = field(default="", kw_only=True, compare=False)
     """The part that a passed probe has left out, and why."""
 

@@ -88,6 +88,8 @@ class StableAnswers:
     openPorts: tuple[str, ...] = ()  # noqa: N815
     """The ports of Services that led to an answer, such as `chat:80`."""
     modelReports: tuple[ModelReport, ...] = ()  # noqa: N815
+    obstacle: str = ""
+    """Why only stable's ports could be tested. The candidate's probe would get no verdict either."""
 
 
 def fingerprint(value: Json) -> str:

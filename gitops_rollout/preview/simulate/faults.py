@@ -66,6 +66,7 @@ class Faults:
     slow_load: float = _fault(0.5, "new pods load their model for up to two hours")
     failing_requests: float = _fault(0.5, "the candidate's checks show that it fails most requests")
     low_traffic: float = _fault(0.5, "the candidate's checks pass on too few requests for a full verdict")
+    no_verdicts: float = _fault(0.3, "the probe is refused, or Prometheus is down or lacks the pods")
     closing_windows: float = _fault(0.3, "the policy's window closes during the rollout")
     freezes: float = _fault(0.3, "a freeze begins")
     timed_suspends: float = _fault(0.3, "users suspend the rollout at any time")

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from gitops_rollout.api.metrics.engines import Engine
 from gitops_rollout.api.metrics.pod_selectors import REVISION_LABEL, find_metric_source
 from gitops_rollout.api.metrics.presets import Preset
-from gitops_rollout.api.policy.checks import Check, needs_stable
+from gitops_rollout.api.policy.checks import Check, OnFailure, needs_stable
 from gitops_rollout.api.policy.policy import FAILURE_THRESHOLD, PolicySpec, Proof, Step
 from gitops_rollout.api.problems import Problem
 from gitops_rollout.planner.state.metric_subjects import subject_of_spec, why_unusable
@@ -104,6 +104,8 @@ def _setup_reasons(forecast: StepForecast, check: Check, context: LintContext) -
     kind, spec, proof = forecast.kind, forecast.spec, forecast.policy.proof
     if reason := why_unusable(check, kind, spec.text):
         yield reason
+    if proof is Proof.MANUAL and context.has_metrics is False and check.on_failure is OnFailure.ROLLBACK:
+        yield "without Prometheus it rolls nothing back; name one under `metrics:` in the settings"
     if proof is Proof.CLUSTER and context.has_metrics is False:
         yield "without Prometheus, a merge must skip it; name one under `metrics:` in the settings"
     # Where only changed roles get a new label, the pods have no label for the revision as a whole.
@@ -181,7 +183,7 @@ def _probe_reasons(forecast: StepForecast, earlier: Sequence[Step], context: Lin
         yield f"step {weighted[0]} sends traffic before the probe runs; write the check on that step"
     routing = forecast.policy.gateway and forecast.policy.gateway.model_routing
     if routing and needs_prefill_partner(routing.server):
-        yield "only vLLM's decode pods answer alone, so it only compares the lists of models, and needs a merge"
+        yield "only vLLM's decode pods answer alone, so it only compares the model lists, and needs a merge"
 
 
 def _warn(path: str, check: Check, reason: str, code: str = _INEFFECTIVE) -> Problem:

@@ -12,8 +12,10 @@ from gitops_rollout.checks.metrics.arrivals import check_arrivals_stopped, witho
 from gitops_rollout.checks.metrics.evaluate import evaluate_check
 from gitops_rollout.checks.metrics.prometheus_client import PrometheusClient
 from gitops_rollout.checks.metrics.starvation import has_timed_out
+from gitops_rollout.checks.metrics.unscraped import is_unscraped
 from gitops_rollout.infra.ports import Series
 from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.metric_window import Soak
 from tests.bench.checks import parse_check
 from tests.checks.metrics.support.vllm_history import NOON, after_noon
@@ -34,6 +36,7 @@ PODS = {
     "brief": lambda minute: {"stop": 100 * (minute == -1)},
     "stops": lambda minute: {"stop": minute < 25},
     "blip": lambda minute: {"stop": 1, "5xx": minute == 7},
+    "mistake": lambda minute: {"stop": 1, "4xx": minute == 7},
     "retried": lambda minute: {"stop": minute % 10 == 5, "5xx": 3 * (minute == 7)},
     "failing": lambda minute: {"stop": minute % 10 == 5, "5xx": minute % 10 == 7},
     "refusing": lambda minute: {"stop": minute % 10 == 5, "4xx": minute % 10 == 7},
@@ -94,8 +97,8 @@ def soak_of(candidate, stable="steady", minute=30, **changes):
         (PASS, soak_of("rare"), "yes", "low traffic: 3 requests in 29m"),
         (PASS, soak_of("rare", has_probe=False), "yes", "3 requests"),
         (PASS, soak_of("idle", "idle"), "yes", "0 requests"),
-        (PASS, soak_of("idle", "idle", has_probe=False), "unknown", "without a probe"),
-        (PASS, soak_of("blip"), "yes", "chance explains"),
+        (PASS, soak_of("idle", "idle", has_probe=False), "unknown", "no probe has tested it"),
+        (PASS, soak_of("blip"), "unknown", "1 of them failed"),
         (PASS, soak_of("retried"), "unknown", "rule out an excess"),
         (PASS, soak_of("idle", "drained", weight=100), "unknown", "check the route"),
         (PASS, soak_of("idle", "new", weight=100, by_connection=True), "unknown", "check the route"),
@@ -115,6 +118,32 @@ def test_few_requests_never_roll_back(query, check, soak, answer, text):
     assert (finding.answer, finding.lacks_requests) == (answer, True), finding
     assert text in finding.description
     assert not has_timed_out(parse_check(check), soak, 600, query)
+
+
+@pytest.mark.parametrize(
+    ("check", "soak", "cause"),
+    [
+        (PASS, soak_of("idle", "idle"), None),
+        (PASS, soak_of("idle", "idle", has_probe=False), Inconclusive.NO_REQUESTS),
+        (PASS, soak_of("idle", "idle", 29, has_probe=False), None),
+        (PASS, soak_of("blip"), Inconclusive.SUSPECTED_FAULT),
+        (PASS, soak_of("retried"), Inconclusive.SUSPECTED_FAULT),
+        (PASS, soak_of("mistake"), Inconclusive.SUSPECTED_FAULT),
+        (PASS, soak_of("mistake", "mistake"), None),
+        (PASS, soak_of("idle", "drained", weight=100), Inconclusive.SUSPECTED_FAULT),
+        ("{preset: errors, lowTraffic: Hold}", soak_of("blip", minute=90), None),
+        ("{preset: errors, lowTraffic: Hold}", soak_of("idle", "idle", 90, has_probe=False), None),
+    ],
+)
+def test_a_quiet_step_that_cannot_pass_is_left_to_a_person(query, check, soak, cause):
+    finding = evaluate_check(parse_check(check), soak, query)
+    assert finding.inconclusive is cause, finding
+
+
+@pytest.mark.parametrize(("stable", "expected"), [("absent", True), ("idle", False), ("uncounted", False)])
+def test_only_a_stable_without_any_series_is_unscraped(query, stable, expected):
+    subject = soak_of("idle", stable).subject.stable
+    assert is_unscraped(parse_check("ttft"), subject, START, START, query) is expected
 
 
 @pytest.mark.parametrize(("candidate", "answer"), [("busy", "yes"), ("endless", "no"), ("empty", "no")])

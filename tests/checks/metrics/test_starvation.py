@@ -69,8 +69,7 @@ def test_only_a_candidate_that_was_due_requests_starves_a_check(query, check, so
         (ENDLESS, soak_of("quiet", "quiet"), 50, False),
         (ENDLESS, soak_of("good", "good"), 50, False),
         ("errors", soak_of("good", "good"), 50, False),
-        ("errors", soak_of("good", "good", engine=None), 12, True),
-        ("errors", soak_of("good", "good", engine=None), 10, False),
+        ("errors", soak_of("good", "good", engine=None), 12, False),
     ],
 )
 def test_an_undecided_check_times_out_unless_it_only_lacks_requests(query, check, soak, minute, expected):

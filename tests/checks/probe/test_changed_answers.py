@@ -12,8 +12,8 @@ from gitops_rollout.checks.probe.logprobs_risk import find_logprobs_risk
 from gitops_rollout.checks.probe.scored_prompts import PROMPTS
 from gitops_rollout.output.gates.text.external_checks_section import describe_external_check
 from gitops_rollout.planner.state.facts import Answer
+from gitops_rollout.planner.state.inputs import Command
 from gitops_rollout.reconcile.report.workload_status import status_of
-from gitops_rollout.reconcile.report.workload_view import view_of
 from gitops_rollout.workloads.changes.model_weights import list_weights
 from tests.checks.probe.support import MARKS, probe_ports
 from tests.reconcile.support.single_replica import DOWNTIME, open_owner, tag_of
@@ -148,14 +148,20 @@ def test_approved_model_or_skipped_comparison_adds_no_merge(owner, gate, change,
 
 @pytest.mark.slow
 @pytest.mark.parametrize("policy", [{"strategy": "Recreate", "renames": None}, {"capacity": DOWNTIME}])
-def test_after_a_downtime_the_candidate_serves_and_the_change_stays_visible(owner, policy):
+@pytest.mark.parametrize("aborts", [False, True])
+def test_after_a_downtime_changed_answers_serve_but_need_a_merge_to_become_stable(owner, policy, aborts):
     owner.adopt(**POLICY, **policy, gate="Automatic")
     owner.write("changed")
     owner.run_until(lambda: owner.served == "changed", merging=False)
-    owner.run_until(lambda: status_of(owner.turn()).reason == "Stable", merging=False)
-    report = owner.turn()
-    assert "its answers differ from the previous revision's" in view_of(report, owner.now).cause
-    assert "(distance 0.20)" in report.external_checks[0].samples[0]
+    owner.run_until(owner.gates, merging=False)
+    report = owner.turn(seconds=86400)
+    assert (report.gate.step, [doubt.code for doubt in report.doubts]) == ("complete", ["ANSWERS_CHANGED"])
+    assert "answers differ from stable's" in owner.gate_text()
+    assert "(distance 0.20)" in owner.gate_text()
+    if aborts:
+        owner.turn(Command.ABORT)
+    owner.run_until(lambda: status_of(owner.current).reason == ("Aborted" if aborts else "Stable"))
+    assert (owner.served, owner.merges) == (("old", 0) if aborts else ("changed", 1))
 
 
 @pytest.mark.slow
@@ -194,24 +200,36 @@ def test_texts_are_compared_under_speculation(owner, policy):
     serve_templated(owner, changed=Chat(weights=1))
     owner.adopt(**POLICY, **policy, gate="Automatic")
     owner.write("changed", flags=("--speculative-config", "{}"))
-    owner.run_until(lambda: "differ from stable's" in str(owner.turn().state.changedAnswers), merging=False)
-    assert "by text" in owner.turn().state.changedAnswers.reason
+    owner.run_until(lambda: owner.turn().state.inconclusive, merging=False)
+    (record,) = owner.turn().state.inconclusive
+    assert (record.cause, "by text" in record.reason) == ("ChangedAnswers", True)
 
 
 @pytest.mark.slow
-def test_answers_that_cannot_be_compared_are_said_and_hold_nothing(owner):
+def test_answers_that_cannot_be_compared_need_a_merge(owner):
     unsteady = Chat(has_logprobs=False, is_steady=False)
     serve_templated(owner, old=unsteady, new=unsteady)
-    owner.adopt(**POLICY, gate="Merge", proof="Manual")
-    while owner.gates():
-        owner.merge()
-        owner.wait(2)
+    owner.adopt(**POLICY, gate="Automatic")
     owner.write("new")
     note = "answers not compared for chat: stable's own answers vary too much"
     owner.run_until(lambda: owner.gates() and note in owner.gate_text())
     (check,) = owner.turn().external_checks
     assert (check.verdict.passed, note in describe_external_check(check)) == (True, True)
+    assert "chat not compared (stable's own answers vary" in owner.turn().doubts[0].message
     owner.run_until(lambda: owner.served == "new")
+    assert owner.merges == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("policy", "merges"), [({}, 0), ({"capacity": DOWNTIME}, 1)])
+def test_all_models_are_compared_unless_their_record_would_be_too_large(owner, policy, merges):
+    models = tuple(f"lora-{number}" for number in range(6))
+    owner.serve = lambda _pod, address: serve_engine(Engine(models=models), address, PORT)
+    owner.adopt(**POLICY, **policy, gate="Automatic")
+    owner.write("new")
+    owner.run_until(lambda: owner.served == "new", merging=False)
+    owner.run_until(lambda: status_of(owner.current).reason == "Stable")
+    assert owner.merges == merges
 
 
 @pytest.mark.slow

@@ -55,7 +55,7 @@ def start_pod(monkeypatch):
         (PROXY, (403, Engine()), (403, Engine()), "yes", ""),
         (PROXY, (403, Engine()), (403, GARBAGE), "no", ""),
         (PROXY, (403, Engine()), (None, Engine()), "no", ""),
-        (PROXY, (403, None), (403, None), "yes", "no model was tested"),
+        (PROXY, (403, None), (403, None), "unknown", "no model was tested"),
         (PROXY, (403, None), (None, None), "no", "port 4180 does not answer"),
     ],
 )

@@ -100,6 +100,12 @@ def test_unknown_is_shown_and_retried_and_a_rename_can_be_declared(canary, tmp_p
     check = {"renamedModels": {"chat": "v2"}}
     start(canary, check, *engines, proof="Manual", gate="Merge")
     canary.until("WaitingForCheck", merges=1)
+    shown = " ".join(canary.typed("status", "chat", "-n", canary.namespace).out.split())
+    assert "Check probe is unknown: /v1/chat/completions of chat: each pod answers with status 401" in shown
+    assert "check pass" in shown
+    canary.pace = 300
+    canary.until("WaitingForGate", merges=0)
+    canary.pace = 15
     commit, sent = gitrepo.head(canary.team.output), len(engines[0].received)
     with canary.engines.answering():
         assert canary.typed("once").code == 0
@@ -108,8 +114,8 @@ def test_unknown_is_shown_and_retried_and_a_rename_can_be_declared(canary, tmp_p
     (listed,) = canary.typed("check", "list", "chat", "-n", canary.namespace, "-o", "json").json
     assert (listed["state"], "cluster.probeKeys" in listed["reason"]) == ("unknown", True)
     shown = " ".join(canary.typed("status", "chat", "-n", canary.namespace).out.split())
-    assert "Check probe is unknown: /v1/chat/completions of chat: each pod answers with status 401" in shown
-    assert "check pass" in shown
+    assert "probe: /v1/chat/completions of chat: each pod answers with status 401" in shown
+    assert "Merge the gate to go on without a full verdict" in shown
 
     keys = [{"namespace": canary.namespace, "keyFile": str(tmp_path / "key")}]
     canary.settings["pipelines"][0]["cluster"]["probeKeys"] = keys

@@ -21,17 +21,28 @@ def test_failing_candidate_is_rolled_back_and_retried_once_fixed() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_a_candidate_without_verdicts_needs_a_second_merge_and_is_never_rejected(seed, monkeypatch) -> None:
+    monkeypatch.setattr(SimulatedObserver, "lacks_verdicts", lambda *_: True)
+    simulation = prepare_simulation(SCENARIOS["checked"], Faults(), seed)
+    states = [moment.state for moment in simulation.snapshots() if moment.state]
+    assert simulation.world.monitor.violations == []
+    assert (states[-1].stable != states[0].stable, any(state.rejected for state in states)) == (True, False)
+    assert any(record.accepted for state in states for record in state.inconclusive)
+
+
+@pytest.mark.slow
 def test_without_faults_only_the_first_step_needs_a_merge() -> None:
     subjects = [gate.step_name for gate in run("checked").world.users.seen_gates.values()]
     assert len(subjects) == 1
 
 
 @pytest.mark.slow
-def test_a_candidate_without_data_is_rolled_back_at_the_progress_deadline(monkeypatch) -> None:
+def test_a_candidate_that_serves_nothing_is_rolled_back_at_the_progress_deadline(monkeypatch) -> None:
     observe = SimulatedObserver.observe
 
     def observe_starved_checks(self):
-        seen, finding = observe(self), Finding(Answer.UNKNOWN, "there is no data", has_timed_out=True)
+        seen, finding = observe(self), Finding(Answer.UNKNOWN, "it has served no request", has_timed_out=True)
         starved = {fact: finding for fact in seen.answers if fact.type is FactType.PASSED}
         answers = {**seen.answers, **dict.fromkeys(starved, Answer.UNKNOWN)}
         return replace(seen, answers=answers, findings={**seen.findings, **starved})

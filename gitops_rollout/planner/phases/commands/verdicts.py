@@ -161,7 +161,7 @@ def _store_undecided(
         since = (earlier.since if earlier else "") or format_timestamp(inputs.now)
         # Nothing serves in a downtime, so the first obstacle ends the wait.
         if state.must_not_wait or inputs.now - parse_timestamp(since) >= PATIENCE:
-            is_suspect = result.is_broken or bool(result.samples)
+            is_suspect = result.inconclusive is None and (result.is_broken or bool(result.samples))
             cause = Inconclusive.SUSPECTED_FAULT if is_suspect else Inconclusive.NO_VERDICT
     verdict = replace(
         verdict,
@@ -184,6 +184,9 @@ def _store_undecided(
 
 def _has_lost_obstacle(state: State, record: InconclusiveCheck) -> bool:
     """Return whether a probe that was left to a person has a verdict now, or is about to get one."""
+    unrecorded = [answers.check for answers in current_stable_answers(state) if answers.obstacle]
+    if state.candidate is None and record.check in unrecorded:
+        return False
     is_obstacle = record.cause in (Inconclusive.NO_VERDICT, Inconclusive.SUSPECTED_FAULT)
     is_probe = definition_of(state, record.check) is not None
     return (
@@ -222,6 +225,8 @@ def _store_load_test(inputs: PlanInput, builder: PlanBuilder, test: LoadTest | N
 def _store_answers(builder: PlanBuilder, answers: StableAnswers) -> PlanBuilder:
     others = [other for other in builder.state.stableAnswers if other.check != answers.check]
     undecided = _undecided_besides(builder.state, answers.check)
+    if answers.obstacle and builder.state.candidate is None:
+        builder = builder.add_inconclusive(answers.check, Inconclusive.NO_VERDICT, answers.obstacle)
     return builder.with_state(stableAnswers=(*others, answers), undecided=undecided)
 
 

@@ -264,6 +264,8 @@ class Actors:
         revision, attempt = report.state.offered or "", report.state.attempt
         passed, head = self.observer.passes_checks(revision), self.world.branch.head
         for check in report.awaited_checks:
+            if check.is_probe and self.observer.lacks_verdicts(revision):
+                continue
             verdict = CheckVerdict(check.name, revision, attempt, passed)
             self._ordered(Command(CommandKind.CHECK, verdict=verdict))
             if self.world.branch.head != head:

@@ -21,7 +21,9 @@ from gitops_rollout.api.hold import Hold, HoldKind
 from gitops_rollout.api.json_values import Object
 from gitops_rollout.api.policy.policy import Proof
 from gitops_rollout.cluster.observe.observer import ClusterObserver
+from gitops_rollout.planner.phases.due_gate import next_gate_due
 from gitops_rollout.planner.routers import delivery
+from gitops_rollout.planner.state.external_checks import due_probes
 from gitops_rollout.planner.state.facts import (
     EMPTY_OBSERVATION,
     LIVE,
@@ -31,6 +33,7 @@ from gitops_rollout.planner.state.facts import (
     Finding,
     Observation,
 )
+from gitops_rollout.planner.state.inconclusive import Inconclusive
 from gitops_rollout.planner.state.inputs import PublishedState
 from gitops_rollout.planner.state.metric_window import (
     Soak,
@@ -97,6 +100,12 @@ def _observe_cluster(world: World, published: PublishedState) -> Observation:
 
 
 _FLAPPING_ANSWERS = (Answer.NO, Answer.UNKNOWN)
+_REFUSED_PROBE = Finding(Answer.UNKNOWN, "each pod answers with status 401")
+_MISSING_METRICS = (
+    Finding(Answer.UNKNOWN, "Prometheus does not answer", is_outage=True),
+    Finding(Answer.UNKNOWN, "there is no data", missing_metric="requests"),
+    Finding(Answer.UNKNOWN, "neither revision is scraped", inconclusive=Inconclusive.NO_VERDICT),
+)
 
 
 @dataclass
@@ -227,6 +236,10 @@ class SimulatedObserver:
         draw = Random(f"traffic {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
         return draw < self.world.faults.low_traffic
 
+    def lacks_verdicts(self, revision: str | None) -> bool:
+        draw = Random(f"verdicts {self.world.seed} {revision}").random()  # noqa: S311  # runs are reproducible
+        return draw < self.world.faults.no_verdicts
+
     def _uses_cluster_proof(self) -> bool:
         """Return whether the published policy or the one in the source uses Cluster proof."""
         head = self.world.snapshot.head
@@ -243,9 +256,16 @@ class SimulatedObserver:
         if not isinstance(published, PublishedState):
             return observation
         state = published.file.state
-        soak = current_soak(
-            location.kind.under(state.strategy), location.key, published.history, state, self.world.now
-        )
+        kind = location.kind.under(state.strategy)
+        if self.lacks_verdicts(state.offered):
+            due = due_probes(state, lambda: next_gate_due(kind, published.history, state))
+            refused = {Fact(FactType.VERDICT, name): _REFUSED_PROBE for name in due}
+            observation = replace(
+                observation,
+                answers={**observation.answers, **dict.fromkeys(refused, Answer.UNKNOWN)},
+                findings={**observation.findings, **refused},
+            )
+        soak = current_soak(kind, location.key, published.history, state, self.world.now)
         if soak is None:
             return observation
         finding = self._judge(state.candidate, soak)
@@ -258,6 +278,8 @@ class SimulatedObserver:
 
     def _judge(self, candidate: str | None, soak: Soak) -> Finding:
         """A good candidate is clear as early as its policy allows. Other results take a query's window."""
+        if self.lacks_verdicts(candidate):
+            return Random(f"metrics {self.world.seed}").choice(_MISSING_METRICS)  # noqa: S311  # runs are reproducible
         passes = self.passes_checks(candidate)
         is_quiet = self._has_low_traffic(candidate)
         if passes and not is_quiet and all(map(soak.may_be_clear, soak.checks)):

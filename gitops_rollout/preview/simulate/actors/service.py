@@ -16,7 +16,7 @@ from gitops_rollout.api.settings.settings import OutputSettings, Pipeline, Sourc
 from gitops_rollout.output.commit_message import CommitOrigin
 from gitops_rollout.output.listing import Output
 from gitops_rollout.output.published_state import Unpublished, catch_up_with_cluster
-from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, Observation
+from gitops_rollout.planner.state.facts import EMPTY_OBSERVATION, FactType, Observation
 from gitops_rollout.planner.state.inputs import Command, Desired, PlanInput, Presence, PublishedState
 from gitops_rollout.preview.simulate.actors.surroundings import (
     NO_OUTSIDE_SYSTEMS,
@@ -310,6 +310,11 @@ class SimulatedService:
             name,
             command,
             observation,
+            probe_results={
+                fact.subject: finding
+                for fact, finding in observation.findings.items()
+                if fact.type is FactType.VERDICT
+            },
         )
 
     def _next_deadline(self) -> datetime | None:

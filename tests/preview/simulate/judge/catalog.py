@@ -445,6 +445,12 @@ INVARIANTS = (
         excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
     ),
     Invariant(
+        "only-people-waive-checks",
+        "a check without a verdict is accepted only by a merge or a command, and before the rollout ends",
+        unattended_checks.only_people_waive_checks,
+        excuses=(Excuse.OUTDATED_STATE, Excuse.EDITED),
+    ),
+    Invariant(
         "held-revision-displaces-nothing",
         "a running rollout goes on while the newer revision waits for a slot or an earlier pipeline",
         unattended_checks.held_revision_displaces_nothing,
@@ -489,7 +495,7 @@ KEEPS_TO_STEP = Invariant("keeps-to-step", "no gate moves more replicas than its
 PROVEN = Invariant("steps-are-proven", "no gate opens before the previous commit is proven")
 CHECKED = Invariant(
     "checks-hold-steps",
-    "no step advances before the checks of the previous step pass, unless stable cannot start a pod",
+    "no step advances before the checks of the previous step pass or are waived, unless stable is lost",
 )
 BOUNDED_TIME = Invariant(
     "bounded-time", "within a bounded time, a rollout ends or reports that a person must act"

@@ -97,6 +97,13 @@ def checks_have_passed(service: SimulatedService) -> str:
         for verdict in state.verdicts
         if verdict.passed and (verdict.revision, verdict.attempt) == attempt
     }
+    # A person may go on without a verdict, but not despite a failure.
+    passed |= {
+        record.check
+        for record in state.inconclusive
+        if record.revision == state.candidate and (record.accepted or not taken)
+        if service.observation.answer_to(Fact(FactType.PASSED, record.check)) is not Answer.NO
+    }
     missing = service.observation.missing(
         tuple(Fact(FactType.PASSED, check.name) for check in step.checks if check.name not in passed)
     )

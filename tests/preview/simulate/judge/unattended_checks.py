@@ -108,6 +108,21 @@ def lost_commits_void_approval(change: CommitChange) -> str:
     return f"step {state.published.step} is taken on an approval from before the rewind"
 
 
+def only_people_waive_checks(change: CommitChange) -> str:
+    """Check that no pass accepts an inconclusive check by itself, or makes its revision stable."""
+    if change.states is None or change.before.has_merged_gate or change.context.has_command:
+        return ""
+    old, new = change.states
+    before = {record.subject for record in old.inconclusive if record.accepted}
+    for record in new.inconclusive:
+        if record.accepted and record.subject not in before:
+            return f"check {record.check} is waived without a merge"
+    for record in old.inconclusive:
+        if not record.accepted and record.revision == new.stable != old.stable:
+            return f"{new.stable} becomes stable although check {record.check} has no verdict"
+    return ""
+
+
 def held_revision_displaces_nothing(change: CommitChange) -> str:
     """Check that a new revision which may not start does not take the place of a running one."""
     if change.states is None or not change.context.holds_newest:

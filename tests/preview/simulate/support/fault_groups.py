@@ -10,7 +10,7 @@ FAULT_GROUPS = {
     "routers": "router-restarts,paused-puts,two-services,orders",
     "facts": "unknown-facts,stale-facts,bad-answers,failing-requests,flapping,pod-deaths,changes",
     "pods": "crash-loop,readiness-blip,broken-stable",
-    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,low-traffic",
+    "mistakes": "stray-files,suspends,typos,restored-backup,lost-branch,slow-load,low-traffic,no-verdicts",
     "holds": "closing-windows,freezes,timed-suspends",
     "nodes": "node-drains,queued-pods,node-autoscaler,unmatched-selector",
     "git": "git-outage,bad-answers,failing-requests,lag,crash,pod-deaths,slow-load",

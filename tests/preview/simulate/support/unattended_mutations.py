@@ -7,6 +7,7 @@ from gitops_rollout.api.policy.policy import BUILT_IN_POLICY
 from gitops_rollout.planner.phases import unattended
 from gitops_rollout.planner.phases.source_spec import spec_changes, succession
 from gitops_rollout.planner.state.abort import Abort
+from gitops_rollout.planner.state.builder import PlanBuilder
 from gitops_rollout.preview.simulate.actors import service
 from gitops_rollout.preview.simulate.mistakes import Mistake
 from tests.preview.simulate.support import mistake_sweep as sweep
@@ -73,6 +74,14 @@ UNATTENDED_MUTATIONS = {
         SENTENCES["serving-pods-outlast-deadlines"],
         "init",
         script=lambda name: sweep.roll_back_now(name, 40),
+    ),
+    "a check without a verdict waives itself": Mutation(
+        PlanBuilder,
+        "add_inconclusive",
+        lambda real: lambda *args, **options: real(*args, **options).mark_inconclusive(accepted=True),
+        SENTENCES["only-people-waive-checks"],
+        "checked",
+        "no-verdicts",
     ),
     "an approval outlives lost commits": Mutation(
         service,
