@@ -119,6 +119,9 @@ class Details:
         if view.health is not Health.HEALTHY and not headline.startswith(view.health.label):
             headline = f"{view.health.label}. {headline}"
         show_field("Status", f"{mark} {headline}", colour)
+        for doubt in self.report.doubts:
+            if doubt.code == "CHECK_INCONCLUSIVE":
+                show_field("Cause", doubt.message)
         if view.room is not None:
             show_field("Room", f"{view.room.shortage}: {view.room.message}")
             if view.status.reason != Reason.WAITING_FOR_ROOM:  # otherwise, `Next` has the remedy
