@@ -47,7 +47,7 @@ def mark_as_published(repository: Repository, output: OutputSettings) -> tuple[P
     """Push the marker, or return a warning. It follows the output, so a crash cannot leave it alone."""
     message = (
         f"Mark {output.branch_and_root} as published\n\n"
-        "While this ref exists, gitops-rollout does not take a lost output for a first installation.\n"
+        "While this ref exists, a lost output is not taken for a first installation.\n"
     )
     commit = repository.write(NewCommit((), {}, message, _MARKER_DATE))
     refusals = []

@@ -111,7 +111,7 @@ def possible(is_wrong):
 
 def command_text(is_wrong):
     history = History("staging")
-    history.run("staging", "rollback", view(BAD, OLD), "r1 serves" if is_wrong else "r0 serves")
+    history.run("staging", "rollback", view(BAD, OLD, 4), "r1 serves" if is_wrong else "r0 serves")
     return history
 
 

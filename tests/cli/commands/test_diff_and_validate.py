@@ -209,12 +209,12 @@ def test_validating_a_single_file_does_not_require_its_policy(tmp_path: Path) ->
     assert run("validate", write_specs(tmp_path, chat=NAMED) / "chat.yaml").code == 0
 
 
-def test_change_to_a_mounted_config_map_is_a_warning(tmp_path: Path) -> None:
+def test_change_to_an_unversioned_config_map_is_a_warning(tmp_path: Path) -> None:
     volumes = "volumes: [{name: run, configMap: {name: start}}]\n          containers:"
     mounts = serving().replace("containers:", volumes)
     old = write_specs(tmp_path / "old", chat=mounts, start=config("start", "a"))
     new = write_specs(tmp_path / "new", chat=mounts, start=config("start", "b"))
-    (chat,) = run("diff", old, new, "-o", "json").json["workloads"]
+    (chat,) = run("diff", old, new, "--config-maps", "Unversioned", "-o", "json").json["workloads"]
     assert (chat["verdict"], [warning["code"] for warning in chat["warnings"]]) == (
         "NO_CHANGE",
         ["UNGATED_CONFIG"],
