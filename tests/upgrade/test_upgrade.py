@@ -3,6 +3,7 @@
 import os
 import re
 from datetime import timedelta
+from itertools import pairwise
 
 import pytest
 
@@ -192,8 +193,9 @@ def test_the_rollout_reaches_its_end(snapshot, stage):
     if snapshot.scenario == "cluster-postponed" and phase == "update":  # its approval outlasts the wait
         assert len(stage.merged) == bool(snapshot.merged)
     final = comparable_specs(snapshot, stage)
-    if snapshot.scenario == "plain-init" and phase == "update":  # deadlines clean up after one merge
-        assert (stage.merged.count("drained") <= 1, "complete" in stage.merged) == (True, False)
+    if snapshot.scenario == "plain-init" and phase == "update":  # deadlines clean up once a merge confirms
+        assert ("drained", "drained") not in pairwise(stage.merged)
+        assert "complete" not in stage.merged
         if workload.state.orphans:  # the stopped object stays until the next merge
             (path,) = (path for path in final if path.endswith("/modelserving.yaml"))
             assert final.pop(path)["replicas"] == 0

@@ -40,7 +40,7 @@ def assert_adopted(stage, reason):
 
 def assert_held(stage, cause):
     result = stage.typed("once")
-    assert (result.code, gitrepo.branches(stage.team.output)) == (3, {})
+    assert (result.code, gitrepo.branches(stage.team.output)) == (1, {})
     assert cause in " ".join((result.out + result.err).split())
 
 

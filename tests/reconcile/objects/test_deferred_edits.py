@@ -6,6 +6,7 @@ from base64 import b64encode
 import pytest
 import yaml
 
+from gitops_rollout.api.settings.settings import ConfigMapMode
 from gitops_rollout.planner.state.inputs import Command, CommandKind
 from gitops_rollout.workloads.changes.references import produced_object
 from tests import gitrepo
@@ -574,6 +575,7 @@ def test_config_map_key_renamed_under_env_from_stays_whatever_its_new_value(worl
     def config(**data):
         return thing("v1", "ConfigMap", data=data)
 
+    world.configure(config_maps=ConfigMapMode.UNVERSIONED)
     start(world, chat=reading_all(1, "configMapRef"), config=config(SECONDS="60"))
     commit(world, chat=reading_all(2, "configMapRef"), config=config(MINUTES="1"))
     world.settle()
