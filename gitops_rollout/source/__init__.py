@@ -25,4 +25,6 @@ a workload.
   values that Flux reads differently.
 
 Only the first stage runs programs. The other modules at most read the local clone and use the cache.
+
+`withheld_secrets` refuses a withheld Secret that pods need.
 """

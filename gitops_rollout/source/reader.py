@@ -59,11 +59,11 @@ from gitops_rollout.source.parsed_source import (
     SourceObjects,
     Specs,
 )
-from gitops_rollout.source.passthrough.withheld_secrets import refuse_needed_secrets
 from gitops_rollout.source.restriction import Restriction, restriction_of
 from gitops_rollout.source.restriction_enforcement import enforce_restriction
 from gitops_rollout.source.retired_owners import warn_of_retired_owners
 from gitops_rollout.source.sync_overlays import has_only_releases
+from gitops_rollout.source.withheld_secrets import refuse_needed_secrets
 from gitops_rollout.workloads.accelerators import CLAIM_FIELDS, count_claimed_devices
 from gitops_rollout.workloads.registry import InstalledSchemas, kinds_of
 

@@ -18,7 +18,6 @@ The rest finds out how a rollout and the other objects affect each other:
 - Replaced objects: `reference_index` finds the references to one, and `deployment_names` those to a renamed
   Deployment. `attachments` keeps a gateway's policies in force.
 - Deferred edits: `edits` finds the edits that must wait for a new revision.
-- Secrets: `withheld_secrets` refuses a withheld one that pods need.
 - Hand-over from Flux or Argo CD: `sync_review` reviews the old owners, and `post_build` carries Flux's
   variables over.
 

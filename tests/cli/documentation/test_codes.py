@@ -14,7 +14,8 @@ PACKAGE = ROOT / "gitops_rollout"
 CODE = re.compile(r"[A-Z]{2}[A-Z0-9]*(_[A-Z0-9]+)*")
 CODES = [name for topic in load_topics()[1:] for name in topic.entries]  # the first topic has the states
 # Upper-case strings that are not codes: YAML words, environment variables, headings, methods, engines.
-NOT_CODES = {"ADMIN_TOKEN", "DYN_KVBM_OBJECT_BUCKET", 
+NOT_CODES = {
+    *("ADMIN_TOKEN", "DYN_KVBM_OBJECT_BUCKET"),
     *("GPU", "LPX", "LLAMACPP", "OLLAMA", "KUBERNETES_SERVICE_HOST"),
     *(verdict.value for verdict in Verdict),
     *("TRUE", "FALSE", "YES", "NO", "ON", "OFF", "NULL", "HEAD"),

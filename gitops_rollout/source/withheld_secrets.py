@@ -11,8 +11,7 @@ from gitops_rollout.api.json_values import Json
 from gitops_rollout.api.text.wording import first_few
 from gitops_rollout.source.items import SourceItem
 from gitops_rollout.source.parsed_source import Source
-from gitops_rollout.source.passthrough.sops_secrets import list_products
-from gitops_rollout.workloads.changes.references import find_required_secrets, produced_kind
+from gitops_rollout.workloads.changes.references import find_required_secrets, produced_kind, produced_object
 
 
 def refuse_needed_secrets(source: Source, withheld: Iterable[SourceItem]) -> Source:
@@ -23,8 +22,8 @@ def refuse_needed_secrets(source: Source, withheld: Iterable[SourceItem]) -> Sou
     namespaces = {namespace for namespace, _ in secrets}
     for key in source.passthrough:  # a SealedSecret, for example, takes the place of a plain one
         if key.namespace in namespaces and produced_kind(key.kind) == "Secret":
-            for _, name in list_products(source.passthrough[key].value):
-                secrets.pop((key.namespace, name), None)
+            _, name = produced_object(source.passthrough[key].value)
+            secrets.pop((key.namespace, name), None)
     users: dict[tuple[str, str], list[str]] = {}
     for namespace, label, value in _list_workloads(source, namespaces):
         for name in find_required_secrets(value):
