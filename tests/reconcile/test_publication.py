@@ -2,6 +2,7 @@
 
 import pytest
 
+from gitops_rollout.reconcile.lost_branch import marker_refs
 from tests import gitrepo
 from tests.reconcile.support.specs import config, policy, serving
 from tests.reconcile.support.world import World, codes, image
@@ -40,6 +41,7 @@ def test_equal_input_gives_equal_commits(world: World) -> None:
     world.poll()
     first = world.refs()
     gitrepo.point(world.output, "main", None)
+    gitrepo.git(world.output, "update-ref", "-d", marker_refs(world.pipeline.output)[0])
     world.replica().poll()  # a fresh cache, which has never seen the deleted branch
     assert world.refs() == first
 
