@@ -51,7 +51,7 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 type: array
               cleanup:
-                description: 'Parallel with a route, under Manual proof. Deadline: the gates that only remove unused pods and objects pass after timeouts.drain, without a merge. Values: Merge, Deadline.'
+                description: 'Parallel with a route, under Manual proof. Deadline: after the first gate `drained`, the gates that only remove unused pods and objects pass after timeouts.drain, without a merge. Values: Merge, Deadline.'
                 pattern: ^([Mm][Ee][Rr][Gg][Ee]|[Dd][Ee][Aa][Dd][Ll][Ii][Nn][Ee])$
                 type: string
               deletion:

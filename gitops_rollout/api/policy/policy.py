@@ -266,8 +266,8 @@ class _SharedFields(StoredModel):
     cleanup: Annotated[OrNull[Choice[Cleanup]], Ranking((Cleanup.DEADLINE, Cleanup.MERGE))] = Field(
         Cleanup.MERGE,
         description=(
-            "Parallel with a route, under Manual proof. Deadline: the gates that only remove unused pods and "
-            "objects pass after timeouts.drain, without a merge."
+            "Parallel with a route, under Manual proof. Deadline: after the first gate `drained`, the gates "
+            "that only remove unused pods and objects pass after timeouts.drain, without a merge."
         ),
     )
     proof: Annotated[OrNull[Choice[Proof]], Ranking((Proof.MANUAL, Proof.CLUSTER))] = Field(
