@@ -579,7 +579,7 @@ class Source:
         replaced = self.replaced_route_key(key)
         if replaced is None or replaced.kind != MODEL_ROUTE or key not in self.specs:
             return None
-        return self.unshared_server_key(key, self.policy(key).policy.gateway)
+        return self.unshared_server_key(key, self.policy_with(key, None).policy.gateway)
 
     def unshared_server_key(self, key: WorkloadKey, gateway: Gateway | None) -> ObjectKey | None:
         """Return the ModelServer that a route configuration copies, unless other routes use it too."""

@@ -26,6 +26,7 @@ def test_slow_revision_is_rolled_back_and_can_be_retried(guide, server, tmp_path
         guide.replace("--context production", f"{stage.team.source} {stage.team.output} --context test")
         guide.replace("http://prometheus.monitoring:9090", url)
         guide.replace("gateways/edge", f"{stage.namespace}/inference-gateway")
+        guide.replace("--automatic", "--automatic --spare-gpus 3")  # this cluster has no node
         guide.replace("-n serving", f"-n {stage.namespace}")
 
         guide.run(until="gate retry")

@@ -117,6 +117,7 @@ def test_each_loss_is_repaired_after_a_parallel_rollout(guide, stage):
 @follows("operate/recovery.md", "A rebuilt cluster")
 def test_a_rebuilt_cluster_starts_on_stable_and_the_rollout_is_retried(guide, server, tmp_path):
     stage = stage_example(server, tmp_path, "14-in-place")
+    stage.engines = Engines(server, stage.namespace)
     stage.until("Stable")
     ((stable_image, groups),) = stage.images().items()
     stage.change(stable_image, "engine:2")

@@ -8,6 +8,14 @@ from tests.manual.rollout_pages import example
 
 pytestmark = pytest.mark.slow
 
+IN_PLACE = """\
+---
+apiVersion: gitops-rollout.io/v1alpha1
+kind: RevisionRollout
+metadata: {name: embed}
+spec: {workload: ModelServing/embed, strategy: InPlace}
+"""
+
 
 def environments_with_gates(team):
     branches = (name for name in gitrepo.branches(team.output) if "/gate/" in name)
@@ -24,14 +32,14 @@ def test_production_opens_its_gate_once_staging_is_stable(guide, team):
     region = example("03/production/kustomization.yaml")
     team.commit(
         {
-            "base/embed.yaml": base,
+            "base/embed.yaml": base + IN_PLACE,
             "base/kustomization.yaml": example("03/base/kustomization.yaml"),
             "staging/kustomization.yaml": "namespace: staging\nresources: [../base]\n",
             **{f"prod-{name}/kustomization.yaml": region for name in ("eu", "us", "asia")},
         }
     )
     guide.shell("gitops-rollout once")
-    team.commit({"base/embed.yaml": base.replace("gpu: 1", "gpu: 2")})
+    team.commit({"base/embed.yaml": base.replace("gpu: 1", "gpu: 2") + IN_PLACE})
 
     guide.run(until="gate approve")
     assert environments_with_gates(team) == {"staging"}

@@ -87,7 +87,7 @@ def test_a_merged_single_step_stays_when_a_version_with_steps_is_named(tmp_path)
     assert stage.merged == ["all", "complete"]
 
 
-def test_an_open_single_step_narrows_when_a_version_with_steps_is_named(tmp_path):
+def test_an_open_gate_keeps_its_derived_strategy_when_a_version_is_named(tmp_path):
     world = World(tmp_path)
     world.configure(kthena=None)
     scenarios.offered(world)
@@ -95,7 +95,8 @@ def test_an_open_single_step_narrows_when_a_version_with_steps_is_named(tmp_path
     world.configure(kthena=Kthena.V1_1)
     world.settle()
     scenarios.merged(world, "-1-")
-    assert (partition(world), recorded_profile(world)) == ("3", "v1.1")
+    state = yaml.safe_load(world.read("rollouts/serving/chat/rollout.yaml"))["state"]
+    assert (len(state["graphs"]), state["controller"]) == (2, "v1.1")
 
 
 def recorded_profile(world):

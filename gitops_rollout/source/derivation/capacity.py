@@ -254,7 +254,7 @@ def _fit_step(step: ProposedStep, counts: Thresholds, surge: int) -> ProposedSte
     if step.weight is None:
         return step
     limits = [100 * (count * step.weight // 100 + surge) // count for count in counts.values() if count]
-    return replace(step, percent=max(step.weight, min([step.percent, *limits])))
+    return replace(step, percent=max(1, step.weight, min([step.percent, *limits])))
 
 
 def _added(kind: Kind, spec: Spec, canary: Canary) -> Counter[str]:

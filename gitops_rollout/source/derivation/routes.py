@@ -226,13 +226,8 @@ class RouteFinder:
             fields |= self._target(spec, pool) | picker.fields
         gateway_fields = {**fields, **self._implementation((namespace, name))}
         profile = PROFILES.get(text(gateway_fields.get("implementation")), PROFILES[DEFAULT_PROFILE])
-        if profile.timeouts:
+        if profile.timeouts is not False:
             gateway_fields["timeouts"] = {"request": STREAM_TIMEOUT}
-        elif profile.timeouts is None:
-            notes.append(
-                "Some gateways end an answer after 15 seconds. If yours supports it, write gateway.timeouts: "
-                f"{{request: {STREAM_TIMEOUT}}}."
-            )
         yield Route(
             {"gateway": gateway_fields},
             f"a new {HTTP_ROUTE} on {namespace}/{name}",
